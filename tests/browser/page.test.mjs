@@ -140,9 +140,9 @@ for (const [by, use] of Object.entries(press)) {
         globalThis.cuts = 0
         easypeers.on('disconnect', () => { cuts++ })
       })
-      const chosen = async () => (await text(page, 'news')).includes('will be cut in 5 s')
+      const chosen = async () => (await text(page, 'undoable')).includes('will be cut in 5 s')
       await click(page, 'Cut this link', chosen)
-      await page.locator('#undo').click()
+      await page.locator('#undoable button').click()
       await says(page, 'The link stays.')
       await click(page, 'Cut this link', chosen)
       await says(page, ' cut.')

@@ -25,6 +25,11 @@ export function visitor ({ page, close }) {
     says: matches => until(`the page says ${matches}`, async () => matches.test(await words('sentence')), 90_000),
     say: text => submit('compose', { text }),
     join: topic => submit('topic-form', { topic }),
+    /** Answers the page's question for the room's password. */
+    async unlock (password) {
+      await until('the page asks for the password', () => page.evaluate(() => !document.getElementById('unlock').hidden))
+      await submit('unlock', { 'unlock-password': password })
+    },
     set: settings => submit('settings-form', settings),
     /** Who said what, from top to bottom. */
     conversation: () => page.evaluate(() => [...document.querySelectorAll('#messages li')].map(item =>
@@ -117,7 +122,7 @@ export async function nothingTwice (open) {
   await late.knows(['Anna', bens], 'for a newcomer')
 }
 
-/** What was said behind a password is not stored, and a wrong password is told in the words of the terminal program. */
+/** What was said behind a password is not stored, and a wrong password is named. */
 export async function passwords (open) {
   const topic = hex20()
   const [anna, ben, eve] = [await open(topic), await open(topic), await open(topic)]
@@ -129,7 +134,7 @@ export async function passwords (open) {
   await ben.set({ password: 'opensesame' })
   await eve.set({ password: 'opensesami' })
   for (const one of [anna, ben]) await one.says(/^Connected to 1 /)
-  await eve.says(/^2 other peers are here, the last link was refused: topic proof does not fit: another topic or password\.$/)
+  await eve.says(/^Wrong password\. The others here use another one\.$/)
   assert.deepEqual(await anna.conversation(), [], 'this is another conversation')
   await anna.say('behind a password')
   await ben.say('here as well')

@@ -91,7 +91,7 @@ async fn the_operator_is_served_by_a_full_tracker_and_without_a_proxy() {
 }
 
 /// Fetches the list at `path`, and returns its columns with these names.
-async fn columns(server: &TestServer, path: &str, names: &[&str]) -> Value {
+pub(crate) async fn columns(server: &TestServer, path: &str, names: &[&str]) -> Value {
     let rows = top(server, path).await;
     let row = |row: &Value| Value::from_iter(names.iter().map(|name| row[name].clone()));
     rows.iter().map(row).collect()

@@ -2,3 +2,9 @@
 
 declare module 'react-dom/client'
 declare module 'vite-plugin-pwa'
+
+// The bundler of the demo page imports a text file as a string.
+declare module '*.txt' {
+  const text: string
+  export default text
+}

@@ -5,8 +5,10 @@
 /** @typedef {{ key: string, title: string, kind: string, show: (value: any, row: Row) => string }} Column */
 
 const REFRESH_MS = 5000
+const ANSWER_TIMEOUT_MS = 4000
 /** Listing documents makes the store look at all of them. */
 const DOCUMENTS_REFRESH_MS = 60_000
+const DOCUMENTS_TIMEOUT_MS = 30_000
 
 /** @param {number} count */
 function size (count) {
@@ -20,12 +22,12 @@ const name = column('name', value => value ?? '–')
 const count = column('number', value => value.toLocaleString())
 const bytes = column('number', size)
 const time = column('time', seconds => new Date(seconds * 1000).toLocaleString([], { dateStyle: 'short', timeStyle: 'medium' }))
-const origin = column('name', value => value ?? 'none (programs)')
+const origin = column('name', value => value ?? 'none (programs, and loads of pages and their files)')
 const reason = column('words', (value, { message, setting }) => `${message} (${setting ?? value})`)
 
 /** The columns by which the tracker can sort a list. */
 const USAGE = [
-  count('connections', 'Connections'), count('refusals', 'Refusals'), bytes('signalling_bytes', 'Signalling'), bytes('relayed_bytes', 'Relayed'),
+  count('connections', 'WebSockets'), count('refusals', 'Refusals'), bytes('signalling_bytes', 'Signalling'), bytes('relayed_bytes', 'Relayed'),
   count('requests', 'Requests'), bytes('http_bytes', 'HTTP'), bytes('stored_bytes', 'Written to store')
 ]
 
@@ -76,7 +78,8 @@ function createTable (route) {
   return async (/** @type {boolean} */ isAsked) => {
     if (route === 'documents' && !isAsked && performance.now() < loadedAt + DOCUMENTS_REFRESH_MS) return
     const by = columns.includes(order) ? `&by=${order.key}` : ''
-    const response = await fetch(`${route}?top=${byId('top').value}${by}`, { cache: 'no-store', signal: AbortSignal.timeout(30_000) })
+    const signal = AbortSignal.timeout(route === 'documents' ? DOCUMENTS_TIMEOUT_MS : ANSWER_TIMEOUT_MS)
+    const response = await fetch(`${route}?top=${byId('top').value}${by}`, { cache: 'no-store', signal })
     const text = await response.text()
     if (!response.ok) throw new Error(text)
     loadedAt = performance.now()
@@ -91,22 +94,25 @@ function createTable (route) {
 for (const id of document.body.dataset.shown?.split(' ').filter(Boolean) ?? []) byId(id).hidden = false
 const tables = Object.keys(LISTS).filter(route => !byId(route).hidden).map(route => ({ route, load: createTable(route) }))
 
+/** A proxy in front of a tracker that is down answers with an error of its own. */
+const isAlive = () => fetch('healthz', { cache: 'no-store', signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) }).then(({ ok }) => ok, () => false)
+
 /** Loads one list after the other, because the admin address serves only a few sockets at once. @param {boolean} isAsked */
 async function loadAll (isAsked) {
   const failures = []
+  let isAnswering = await isAlive()
   for (const { route, load } of tables) {
+    if (!isAnswering) break
     try {
       await load(isAsked)
     } catch (error) {
-      failures.push({ route, error })
+      failures.push(`Cannot load /${route}, so that list is out of date: ${/** @type {Error} */ (error).message}`)
+      isAnswering = await isAlive()
     }
   }
-  const failure = byId('failure')
-  failure.hidden = failures.length === 0
-  if (failures.length < tables.length) byId('status').textContent = `These are the clients of this node at ${new Date().toLocaleTimeString()}.`
-  failure.textContent = failures.length === tables.length
-    ? 'The tracker does not answer, so these lists are out of date.'
-    : failures.map(({ route, error }) => `Cannot load /${route}: ${/** @type {Error} */ (error).message}`).join(' ')
+  const words = isAnswering ? failures.join(' ') : 'The tracker does not answer, so these lists are out of date.'
+  Object.assign(byId('failure'), { hidden: !words, textContent: words })
+  if (isAnswering) byId('status').textContent = `These are the clients of this node at ${new Date().toLocaleTimeString()}.`
 }
 
 let loading = Promise.resolve()

@@ -1,8 +1,10 @@
-// What /check observes: the tracker, STUN servers and relays. Every probe has a deadline, and closes what it opened.
+// What /check observes: the tracker, its store, STUN servers, relays and links. Every probe has a deadline, and closes what it opened.
 
 const TRACKER_MS = 10_000
 const GATHER_MS = 6000
 const LINK_MS = 15_000
+/** The size of a small edit. */
+const TEST_RECORD_BYTES = 1024
 
 /**
  * Waits for the first result that `listen` reports, or gives `late` at the deadline.
@@ -98,6 +100,27 @@ export async function askStun (names) {
   }
 }
 
+/** @param {RTCDataChannel} channel */
+const opens = channel => within(LINK_MS, false, done => {
+  channel.onopen = () => done(true)
+  if (channel.readyState === 'open') done(true)
+})
+
+/** Whether a link opens between two ends in this page, without any server. */
+export async function tryLink () {
+  const ends = [new RTCPeerConnection(), new RTCPeerConnection()]
+  try {
+    const channels = ends.map(end => end.createDataChannel('', { negotiated: true, id: 0 }))
+    for (const [from, to] of [ends, [ends[1], ends[0]]]) {
+      if ((await gather(from)).candidates.length === 0) return false
+      await to.setRemoteDescription(/** @type {RTCSessionDescription} */ (from.localDescription))
+    }
+    return await opens(channels[0])
+  } finally {
+    for (const end of ends) end.close()
+  }
+}
+
 /**
  * Makes a link between two ends in this page that may only use this relay.
  * @param {RTCIceServer} server with one URL
@@ -117,11 +140,7 @@ export async function tryRelay (server) {
       // Those for other addresses of this device follow.
       from.onicecandidate = ({ candidate }) => candidate && to.addIceCandidate(candidate).catch(() => {})
     }
-    const opens = await within(LINK_MS, false, done => {
-      channels[0].onopen = () => done(true)
-      if (channels[0].readyState === 'open') done(true)
-    })
-    return opens ? 'works' : 'blocked'
+    return await opens(channels[0]) ? 'works' : 'blocked'
   } catch {
     return 'unusable'
   } finally {
@@ -147,4 +166,39 @@ export async function tryFallback () {
   })
   for (const end of ends) end.close()
   return works
+}
+
+/**
+ * Sends a request of docs/spec/protocol.md about the one document that all checks share. Its name and its secret are zeros.
+ * @param {number} action @param {number} recordBytes @param {Uint8Array<ArrayBuffer>} [mark]
+ */
+function askStore (action, recordBytes, mark = new Uint8Array(16)) {
+  const body = new Blob(['eps', Uint8Array.of(1, action), 'easypeers connection', new Uint8Array(64), mark, new Uint8Array(recordBytes)])
+  return fetch(beside('easypeers/store'), { method: 'POST', body, signal: AbortSignal.timeout(TRACKER_MS) })
+}
+
+/** Replaces the records of the test document by one byte, so that checks do not fill the store. */
+async function shrinkTestDocument () {
+  const [LOAD, COMPACT] = [1, 3]
+  const answer = new DataView(await (await askStore(LOAD, 0)).arrayBuffer())
+  let last = 9
+  for (let at = last; at < answer.byteLength; at += 20 + answer.getUint32(at + 16)) last = at
+  await askStore(COMPACT, 1, new Uint8Array(answer.buffer, last, 16))
+}
+
+/**
+ * Appends a record to a test document. `code` is `ok`, `unreachable`, or that of the store's refusal.
+ * @returns {Promise<{ code: string, message?: string }>}
+ */
+export async function tryStore () {
+  const APPEND = 2
+  try {
+    const response = await askStore(APPEND, TEST_RECORD_BYTES)
+    if (!response.ok) return await response.json()
+    // If this fails, the next check does it.
+    await shrinkTestDocument().catch(() => {})
+    return { code: 'ok' }
+  } catch {
+    return { code: 'unreachable', message: 'no answer comes from the tracker itself' }
+  }
 }

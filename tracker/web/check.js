@@ -1,8 +1,8 @@
-// The page /check: tests tracker, clock, UDP, kind of NAT and each relay, and says what fails and what to do. `peer --doctor` does
-// the same in a terminal. A fault is only a warning if a relay or the WebSocket fallback makes up for it.
+// The page /check: tests tracker, clock, UDP, kind of NAT, each relay, a link and the store, and says what fails and what to do.
+// `peer --doctor` is its twin for a terminal. A fault is only a warning if a relay or the WebSocket fallback makes up for it.
 //
 // It asks only the servers that a peer of this tracker would ask, and none if the tracker does not say which.
-import { askStun, askTracker, canRunWebAssembly, trackerAnswers, tryFallback, tryRelay } from './check-probes.js'
+import { askStun, askTracker, canRunWebAssembly, trackerAnswers, tryFallback, tryLink, tryRelay, tryStore } from './check-probes.js'
 
 /** @typedef {'ok' | 'warning' | 'failed' | 'unknown'} Verdict */
 /** @typedef {{ check: string, verdict: Verdict, text: string, advice?: string, url?: string }} Finding */
@@ -101,22 +101,41 @@ function relay (result, hasRelay) {
   return found(fault(hasRelay), text, advice)
 }
 
+/** @type {(opens: boolean, hasOtherWay: boolean) => Finding} */
+function link (opens, hasOtherWay) {
+  const found = about('Link')
+  if (opens) return found('ok', 'A WebRTC link opens between two ends in this page.')
+  return found(fault(hasOtherWay), 'No direct WebRTC link opens, not even between two ends in this page.',
+    'A setting of this browser, an extension, a VPN or a firewall may forbid UDP. Try another browser.')
+}
+
+/** A tracker without a store has no finding. @type {(result: Awaited<ReturnType<typeof tryStore>>) => Finding[]} */
+function store ({ code, message }) {
+  const found = about('Store')
+  if (code === 'no_store') return []
+  if (code === 'ok') return [found('ok', 'It saves a test document.')]
+  // These say nothing about the documents of an application.
+  if (['bad_token', 'forbidden', 'deleted', 'wrong_secret'].includes(code)) return [found('unknown', `It takes no test document: ${message}.`)]
+  return [found('failed', `It does not save: ${message}.`, 'Changes to documents are lost when their last member leaves.')]
+}
+
 /** @type {(servers: RTCIceServer[]) => Promise<Finding[]>} */
 async function network (servers) {
   const all = servers.flatMap(server => [server.urls].flat().map(urls => ({ ...server, urls })))
   const names = new Set(all.flatMap(({ urls }) => /^(?:stun|turn):([^?]+)(?:\?transport=udp)?$/i.exec(urls)?.[1] ?? [])
     .map(name => /:\d+$/.test(name) ? name : `${name}:3478`))
   const relays = all.filter(({ urls }) => /^turn/i.test(urls))
-  const [bindings, results] = await Promise.all([
+  const [bindings, results, opens] = await Promise.all([
     Promise.all([...names].map(async name => ({ name, ...await askStun([name]) }))),
-    Promise.all(relays.map(tryRelay))
+    Promise.all(relays.map(tryRelay)),
+    tryLink()
   ])
   const hasRelay = results.includes('works')
   const none = isLocal
     ? about('Relay')('ok', 'There is no TURN relay. Peers in one network need none.')
     : about('Relay')('warning', 'There is no TURN relay. Peers behind strict firewalls or symmetric NATs cannot use WebRTC.', GET_RELAY)
   const ofRelays = results.map((result, index) => ({ ...relay(result, hasRelay), url: relays[index].urls }))
-  return [udp(bindings, hasRelay), await nat(bindings, hasRelay), ...relays.length > 0 ? ofRelays : [none]]
+  return [udp(bindings, hasRelay), await nat(bindings, hasRelay), ...relays.length > 0 ? ofRelays : [none], link(opens, hasRelay || bindings.some(hasAnswered))]
 }
 
 /**
@@ -154,6 +173,17 @@ async function examine (found) {
   } else {
     found(['UDP', 'NAT', 'Relay'].map(check => about(check)('unknown', 'The tracker did not say which STUN and TURN servers to use.')))
   }
+  if (answers) found(store(await tryStore()))
+}
+
+/** Returns the summary and its colour. @type {(findings: Finding[]) => [string, string]} */
+function summaryOf (findings) {
+  const checks = (/** @type {Verdict} */ wanted) => [...new Set(findings.filter(({ verdict }) => verdict === wanted).map(({ check }) => check))]
+  const [failed, unknown] = [checks('failed'), checks('unknown').join(', ')]
+  if (failed.some(check => check !== 'Store')) return ['Some or all peers are out of reach. Start with the first check that failed.', 'bad']
+  if (failed.length > 0) return ['This device can connect, but the tracker does not save documents.', 'bad']
+  if (checks('warning').length > 0) return ['This device can connect, with the limits below.', 'busy']
+  return unknown ? [`No check failed, but these have no result: ${unknown}.`, ''] : ['No problem found.', 'good']
 }
 
 /** @type {(selector: string, parent?: ParentNode) => HTMLElement} */
@@ -193,10 +223,7 @@ async function run () {
   find('#copy').textContent = 'Copy the report'
   say('Checking. This can take half a minute.')
   await examine(show).catch(error => show([about('WebRTC')('failed', `This browser refused the check: ${error}`)]))
-  const verdicts = findings.map(({ verdict }) => verdict)
-  if (verdicts.includes('failed')) say('Some or all peers are out of reach. Start with the first check that failed.', 'bad')
-  else if (verdicts.includes('warning')) say('This device can connect, with the limits below.', 'busy')
-  else say('No problem found.', 'good')
+  say(...summaryOf(findings))
   for (const button of buttons) button.disabled = false
 }
 
@@ -208,5 +235,5 @@ find('#copy').onclick = async () => {
   const copied = navigator.clipboard.writeText([location.host, navigator.userAgent, ...lines].join('\n'))
   find('#copy').textContent = await copied.then(() => 'Copied', () => 'Copying is not allowed')
 }
-find('#back').setAttribute('href', `./${location.search}`)
+find('#back').setAttribute('href', `./${location.search}${location.hash}`)
 await run()

@@ -87,6 +87,18 @@ test('the operator sees who is there, stops a site, and sees that too', { skip, 
   assert.equal(await page.locator('h1').textContent(), 'Statistics')
 })
 
+test('the page says that a frozen tracker does not answer, and keeps the time of its lists', { skip, timeout: 120_000 }, async t => {
+  const { page } = await lab.openUrl(`http://${admin}/`)
+  await page.getByText('These are the clients').waitFor()
+  const before = await page.textContent('#status')
+  process.kill(lab.tracker.pid, 'SIGSTOP')
+  t.after(() => process.kill(lab.tracker.pid, 'SIGCONT'))
+  await page.getByText('The tracker does not answer').waitFor()
+  assert.equal(await page.textContent('#status'), before)
+  process.kill(lab.tracker.pid, 'SIGCONT')
+  await page.locator('#failure').waitFor({ state: 'hidden' })
+})
+
 test('the demo page says that the counts are private, and still knows of the store', { skip, timeout: 120_000 }, async () => {
   lab.allowErrors(/404.*stats\.json/)
   const { page } = await lab.ownPage(hex20())

@@ -35,9 +35,9 @@ test('two pages and a terminal are one mesh', { skip, timeout: 120_000 }, async 
   await left.getByRole('button', { name: 'more' }).click()
   await heard(left, 'long '.repeat(200).trim())
   // And not endless text.
-  peer.say('y'.repeat(5000))
+  peer.say('y'.repeat(21_000))
   await left.getByRole('button', { name: 'more' }).click()
-  await heard(left, 'y'.repeat(4000) + '… (1000 more characters are not shown)')
+  await heard(left, 'y'.repeat(20_000) + '… (1000 more characters are not shown)')
 
   // Peers have the same names in every program. A test of shared/src/nickname.rs has this one, too.
   const named = await left.evaluate(() => easypeers.constructor.nicknameOf('5a'.repeat(16) + '01234567'))

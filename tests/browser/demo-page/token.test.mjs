@@ -58,6 +58,14 @@ test('a page without a token says what it needs', { skip }, async () => {
   await opened.close()
 })
 
+test('the page for receiving says that its token is refused', { skip }, async () => {
+  const opened = await lab.openUrl(`${lab.tracker.http}?token=forged#receive=4821-otter-lemon-harbor`, {}, 'own page')
+  // The browser reports each refusal as an error.
+  lab.pages.splice(lab.pages.indexOf(opened), 1)
+  await opened.page.getByText(/^The tracker refuses this page: .*token/).waitFor()
+  await opened.close()
+})
+
 test('a peer of another origin is told that its token is refused, and why', { skip }, async () => {
   const opened = await lab.open('peer', `#${lab.tracker.http}`)
   // The browser reports each refusal as an error.

@@ -66,7 +66,7 @@ test('the demo page shares notes and files', { timeout }, async () => {
 })
 
 test('/check finds that peers can link', { timeout }, async () => {
-  await says(await inWebKit(`${lab.tracker.http}check`), '#summary', hasWebRtc ? /No problem found/ : /This device can connect/)
+  await says(await inWebKit(`${lab.tracker.http}check`), '#summary', hasWebRtc ? /No check failed/ : /This device can connect/)
 })
 
 test('cursors', { timeout }, async () => {

@@ -67,6 +67,14 @@ async fn tokens_lists_and_origins_apply() {
     ] {
         assert_eq!(refused.load(START).await.unwrap_err(), "forbidden");
     }
+    let expected = serde_json::json!([
+        [null, "--allow-origin"],
+        [hash(3).to_string(), "--deny-file"],
+        [hash(2).to_string(), "--token-key"],
+        [null, "--token-key"],
+    ]);
+    let listed = crate::admin::columns(&server, "/refusals", &["infohash", "setting"]).await;
+    assert_eq!(listed, expected);
 }
 
 #[tokio::test]

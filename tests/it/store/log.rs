@@ -7,6 +7,7 @@ use easypeers_proto::store::START;
 use futures_util::future::join_all;
 
 use super::{Database, Document, documents, operate};
+use crate::admin::top;
 
 on_both!(
     a_log_is_read_whole_or_from_a_mark_and_outlives_its_tracker,
@@ -198,6 +199,9 @@ async fn limits_refuse_with_a_code_and_delete_nothing(database: &Database) {
     let end = one.write(&long).await.end();
     two.append(&long).await.unwrap();
     assert_eq!(two.append([0; 1000]).await.unwrap_err(), "store_full");
+    let listed = top(&server, "/refusals").await;
+    assert_eq!(listed[0]["infohash"], two.info_hash.to_string());
+    assert_eq!(listed[0]["setting"], "--store-max-size");
     assert_eq!(
         (one.text().await, two.text().await),
         (format!("short {long}"), long)

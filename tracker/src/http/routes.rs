@@ -249,6 +249,10 @@ async fn stats_page(State(state): State<Arc<TrackerState>>) -> Response {
             format!("{} of {}", stats.connections, stats.connections_limit),
         ),
         (
+            "Sockets of the fallback",
+            state.metrics.fallback.sockets.get().to_string(),
+        ),
+        (
             "Clients of WebTorrent and Easypeers",
             clients(Protocol::WebTorrent),
         ),

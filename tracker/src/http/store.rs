@@ -17,6 +17,7 @@ use axum::Json;
 use axum::body::{Body, Bytes, HttpBody as _};
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use easypeers_proto::InfoHash;
 use easypeers_proto::store::{self, Refusal};
 use easypeers_proto::tracker::hints;
 use http_body_util::BodyExt as _;
@@ -43,8 +44,24 @@ const MIN_BYTES_PER_SECOND: u64 = 4 * 1024;
 /// notice comes after those four seconds.
 const ERASURE_NOTICE_REPEAT_DELAY: Duration = Duration::from_secs(5);
 
-/// A refusal's code and message.
-struct Refused(StoreRefused, String);
+/// A refusal: its code for the client, and its entry in the operator's list.
+struct Refused(StoreRefused, refusals::Refusal<'static>);
+
+impl Refused {
+    fn new(code: StoreRefused, message: impl Into<String>) -> Self {
+        Self(code, refusals::Refusal::new(code.label(), message.into()))
+    }
+
+    /// Gives the operator a more exact reason than the code, which several settings share.
+    fn because(mut self, reason: &'static str) -> Self {
+        self.1.reason = reason;
+        self
+    }
+
+    fn about(self, info_hash: InfoHash) -> Self {
+        Self(self.0, self.1.about(Some(info_hash)))
+    }
+}
 
 impl From<Failure> for Refused {
     fn from(failure: Failure) -> Self {
@@ -59,13 +76,18 @@ impl From<Failure> for Refused {
             Failure::Busy => StoreRefused::Busy,
             Failure::Fault(_) => StoreRefused::Unavailable,
         };
-        Self(code, failure.to_string())
+        let refused = Self::new(code, failure.to_string());
+        match failure {
+            Failure::NoSpace(_) => refused.because("no_space"),
+            _ => refused,
+        }
     }
 }
 
 impl IntoResponse for Refused {
     fn into_response(self) -> Response {
-        let Self(code, message) = self;
+        let Self(code, listed) = self;
+        let message = listed.message.to_string();
         let status = match code {
             StoreRefused::BadRequest => StatusCode::BAD_REQUEST,
             StoreRefused::BadToken => StatusCode::UNAUTHORIZED,
@@ -81,7 +103,6 @@ impl IntoResponse for Refused {
             StoreRefused::StoreFull => StatusCode::INSUFFICIENT_STORAGE,
         };
         let challenge = (code == StoreRefused::BadToken).then(|| challenge(&message));
-        let listed = refusals::Refusal::new(code.label(), message.clone());
         let code = code.label().to_owned();
         let response = (status, challenge, Json(Refusal { code, message })).into_response();
         match status {
@@ -130,53 +151,57 @@ async fn serve(
     headers: &HeaderMap,
     body: &mut Body,
 ) -> Result<Bytes, Refused> {
-    let refused = |code, text: &str| Refused(code, text.to_owned());
+    let bad_token = |text: &str| Refused::new(StoreRefused::BadToken, text);
     let store = store_of(state)?;
     if !is_admitted(state, headers) {
         let text = "this tracker does not serve pages of your origin";
-        return Err(refused(StoreRefused::Forbidden, text));
+        return Err(Refused::new(StoreRefused::Forbidden, text).because("origin"));
     }
-    let grant = grant(state, uri, headers).map_err(|text| refused(StoreRefused::BadToken, text))?;
+    let grant = grant(state, uri, headers).map_err(bad_token)?;
     let visitor = Visitor::of(state, peer, headers);
     let mut lease = store.lease(visitor.address);
     let body = read(body, store, &mut lease, state.settings.header_timeout).await?;
     // Check the token again after reading the body. A removed user could otherwise begin a request
     // before the removal, and finish it long after.
-    (state.removals.admit(&grant)).map_err(|text| refused(StoreRefused::BadToken, text))?;
+    state.removals.admit(&grant).map_err(bad_token)?;
     let order = decode(&body)?;
-    let request = order.request;
-    let forbidden = match state.access().verdict(&request.info_hash) {
-        _ if !grant.covers(&request.info_hash) => {
-            "your access token is not for this topic".to_owned()
+    let info_hash = order.request.info_hash;
+    let forbidden = |reason, text: &str| {
+        let refused = Refused::new(StoreRefused::Forbidden, text);
+        Err(refused.because(reason).about(info_hash))
+    };
+    let unserved = "this tracker does not serve this topic";
+    match state.access().verdict(&info_hash) {
+        _ if !grant.covers(&info_hash) => {
+            return forbidden("token", "your access token is not for this topic");
         }
         _ if order.writes() && grant.user().is_some_and(|user| !user.can_write) => {
-            "your pass does not allow writing; the backend can issue one with canWrite".to_owned()
+            let text = "your pass does not allow writing; the backend can issue one with canWrite";
+            return forbidden("forbidden", text);
         }
-        Verdict::Denied(message) if !message.is_empty() => message.to_owned(),
-        Verdict::Denied(_) | Verdict::NotAllowed => {
-            "this tracker does not serve this topic".to_owned()
-        }
-        Verdict::Served => String::new(),
-    };
-    if !forbidden.is_empty() {
-        return Err(Refused(StoreRefused::Forbidden, forbidden));
+        Verdict::Denied("") => return forbidden("denied", unserved),
+        Verdict::Denied(message) => return forbidden("denied", message),
+        Verdict::NotAllowed => return forbidden("not_allowed", unserved),
+        Verdict::Served => {}
     }
     if !order.writes() {
-        return Ok(store.serve(order, &body, lease).await?);
+        let loaded = store.serve(order, &body, lease).await;
+        return loaded.map_err(|failure| Refused::from(failure).about(info_hash));
     }
     // Write in a separate task, because this future is cancelled if the client disconnects. The
     // write may succeed anyway, and followers must then be notified.
     let written = tokio::spawn(write(Arc::clone(state), visitor, body, lease)).await;
-    written.unwrap_or_else(|_| Err(Failure::Busy.into()))
+    let written = written.unwrap_or_else(|_| Err(Failure::Busy.into()));
+    written.map_err(|refused| refused.about(info_hash))
 }
 
 fn store_of(state: &TrackerState) -> Result<&Store, Refused> {
     let text = "this tracker has no store; the operator can start it with --store FILE";
-    (state.store.get()).ok_or_else(|| Refused(StoreRefused::NoStore, text.to_owned()))
+    (state.store.get()).ok_or_else(|| Refused::new(StoreRefused::NoStore, text))
 }
 
 fn decode(body: &[u8]) -> Result<Order<'_>, Refused> {
-    Order::decode(body).map_err(|error| Refused(StoreRefused::BadRequest, error.to_string()))
+    Order::decode(body).map_err(|error| Refused::new(StoreRefused::BadRequest, error.to_string()))
 }
 
 /// Serves a request that changes a document, and tells the document's followers on all nodes.
@@ -222,9 +247,9 @@ async fn read(
     patience: Duration,
 ) -> Result<Bytes, Refused> {
     let broken = || {
-        Refused(
+        Refused::new(
             StoreRefused::Busy,
-            "the request arrived too slowly, or not in full; try again".to_owned(),
+            "the request arrived too slowly, or not in full; try again",
         )
     };
     let (start, mut bytes) = (Instant::now(), Vec::new());

@@ -84,6 +84,7 @@ pub(crate) fn setting(reason: &str) -> Option<&'static str> {
         "budget" => "--fallback-budget",
         "address_full" => "--store-max-per-address",
         "document_full" => "--store-max-document",
+        "store_full" => "--store-max-size",
         _ => return None,
     })
 }

@@ -4,7 +4,7 @@
 //
 // The *extra* peers of a tab are its demo peers and the peers that the visitor has added.
 import { byId, plural, setText } from './dom.js'
-import { addExtra, extras, graph, isPaused, me, onChange, onJoin, removeExtras, remoteMembers } from './mesh.js'
+import { addExtra, extras, graph, isPaused, me, onChange, onJoin, onLock, removeExtras, remoteMembers } from './mesh.js'
 import { prefer, preferences, tab } from './storage.js'
 import { showToast } from './toast.js'
 import { DEFAULT_TOPIC } from './urls.js'
@@ -27,6 +27,8 @@ let startTimer = 0
 let hiddenTimer = 0
 /** Whether this page's own peer has the complete list of members. */
 let hasJoined = false
+/** Whether the visitor has removed peers in this room, which must then not be replaced unasked. */
+let isHeld = false
 
 export const demoPeers = () => extras.filter(({ isDemo }) => isDemo)
 
@@ -43,6 +45,8 @@ const wantedDemoPeers = () => Math.max(0, maxDemoPeers() - PEERS_REPLACED_PER_PE
  * come to meet them. In the default room, the first visitor runs the demo peers for everybody.
  */
 function isDemoWelcome () {
+  // Links to demo peers would hide that the others refuse this page's password.
+  if (isHeld || tab.password) return false
   const { code } = me.status()
   // These two codes take precedence over `alone`, but do not keep demo peers from linking.
   if (code === 'alone' || (['no_network', 'wrong_clock'].includes(code) && me.stats().members === 1)) return true
@@ -64,9 +68,17 @@ function startNext () {
   startTimer = window.setTimeout(startNext, START_INTERVAL_MS)
 }
 
+/** Starts no more demo peers until the visitor asks for them or changes the room. */
+export function holdDemoPeers () {
+  clearTimeout(startTimer)
+  startTimer = 0
+  isHeld = true
+}
+
 function stop () {
   clearTimeout(startTimer)
   startTimer = 0
+  isHeld &&= !demoPeers().length
   removeExtras(demoPeers())
 }
 
@@ -99,7 +111,7 @@ function maintainDemoPeers () {
 function showCount () {
   const areAllDemo = demoPeers().length === extras.length
   byId('demo').hidden = !extras.length
-  byId('no-demo').hidden = preferences.demo || extras.length > 0
+  byId('no-demo').hidden = (preferences.demo && !isHeld) || extras.length > 0
   setText(byId('demo-count'), plural(extras.length, areAllDemo ? 'demo peer' : 'extra peer'))
   setText(byId('demo-place'), `${extras.length === 1 ? 'runs' : 'run'} in this page${areAllDemo ? ' until enough others come' : ''}.`)
 }
@@ -115,6 +127,7 @@ function removeAll () {
 
 function bringBack () {
   prefer({ demo: true })
+  isHeld = false
   startNext()
   if (!extras.length) showToast(`Demo peers start when ${isPaused ? 'you resume the tracker' : 'you are alone in a room'}.`)
   showCount()
@@ -122,9 +135,10 @@ function bringBack () {
 }
 
 export function startDemo () {
+  onLock(stop)
   onJoin(peer => {
     stop()
-    hasJoined = false
+    hasJoined = isHeld = false
     // The promise rejects only if the peer cannot reach its room or is closed.
     peer.joined().then(() => { hasJoined ||= peer === me }, () => {})
   })

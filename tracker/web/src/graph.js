@@ -4,7 +4,7 @@
 //
 // A *profile* is the data that each member publishes about itself to the whole room.
 import { Easypeers } from './load-library.js'
-import { clean } from './sanitise-names.js'
+import { cleanName } from './sanitise-names.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
 /**
@@ -86,7 +86,7 @@ export function graphOf (peers, removed) {
     const path = paths.get(id)
     return {
       id,
-      label: id === me.address ? 'You' : clean(members.get(id)?.name ?? '') || name,
+      label: id === me.address ? 'You' : cleanName(members.get(id)?.name ?? '') || name,
       colour,
       kind: kinds.get(id) ?? (role ? 'browser' : 'unknown'),
       isMe: id === me.address,

@@ -4,9 +4,10 @@
 //
 // *Extra* peers are the additional peers that this tab runs besides the visitor's own (`me`). A
 // link's `up` is its age, so a link with `up < took` was made after the fault.
+import { holdDemoPeers } from './demo-peers.js'
 import { byId, plural } from './dom.js'
 import { addExtra, everyPeer, extras, graph, isPaused, labelOf, me, onChange, onJoin, refresh, removeExtras, setPaused } from './mesh.js'
-import { showToast } from './toast.js'
+import { offerUndo, showToast } from './toast.js'
 
 /** @typedef {import('./graph.js').Link} Link */
 
@@ -36,7 +37,7 @@ export const isHealing = () => performance.now() - brokenAt < LINK_SEARCH_MS
 function watch (words, healed) {
   broken = { words, healed }
   brokenAt = performance.now()
-  showToast(words, { time: HEALING_REPORT_TIMEOUT_MS })
+  showToast(words, HEALING_REPORT_TIMEOUT_MS)
   refresh()
 }
 
@@ -81,20 +82,20 @@ export async function cut (one, another) {
  * @param {string} a @param {string} b
  */
 export function cutSoon (a, b) {
-  const end = (/** @type {string} */ words) => {
+  const end = () => {
     clearTimeout(timer)
     linksToCut.delete(a + b)
-    showToast(words)
     refresh()
   }
   const timer = setTimeout(() => {
-    end('')
+    end()
     cut(a, b)
   }, UNDO_WINDOW_MS)
   const ends = [a, b].filter(address => address !== me.address).map(labelOf)
-  showToast(`The link ${ends.length > 1 ? 'between' : 'to'} ${ends.join(' and ')} will be cut in ${UNDO_WINDOW_MS / 1000} s.`, {
-    undo: () => end('The link stays.')
-  })
+  offerUndo(`The link ${ends.length > 1 ? 'between' : 'to'} ${ends.join(' and ')} will be cut in ${UNDO_WINDOW_MS / 1000} s.`, () => {
+    end()
+    showToast('The link stays.')
+  }, UNDO_WINDOW_MS)
   linksToCut.add(a + b)
   refresh()
 }
@@ -106,6 +107,7 @@ function cutAny () {
 
 function removeHalf () {
   const gone = extras.slice(0, Math.ceil(extras.length / 2))
+  holdDemoPeers()
   removeExtras(gone)
   watch(`${plural(gone.length, 'peer')} removed.`, took => {
     const found = graph.links.filter(({ up }) => up < took)

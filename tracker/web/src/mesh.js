@@ -7,7 +7,7 @@
 // demo-peers.js has started it. The visitor adds the other extra peers with a button.
 import { graphOf, linksFor } from './graph.js'
 import { Easypeers } from './load-library.js'
-import { keyOf, topicOf, tracker } from './urls.js'
+import { fragmentOf, isProtected, keyOf, topicOf, tracker } from './urls.js'
 import { preferences, tab } from './storage.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
@@ -39,11 +39,15 @@ export let isPaused = false
  * @type {string | undefined}
  */
 export let key
+/** Whether the page waits for a room's password. `me` is then missing or closed. */
+export let isLocked = false
 
 /** @type {((peer: Peer) => void)[]} */
 const joinListeners = []
 /** @type {(() => void)[]} */
 const changeListeners = []
+/** @type {(() => void)[]} */
+const lockListeners = []
 /**
  * The addresses of extra peers that we have closed, which the member list may still have.
  * @type {Set<string>}
@@ -53,6 +57,8 @@ const removed = new Set()
 const reports = new WeakMap()
 let reportedAt = 0
 let joins = 0
+/** Whether the page is between two rooms. */
+let isMoving = false
 let isRefreshScheduled = false
 /**
  * Extra peers get only the STUN servers, so they use no allocations on a TURN server. A remote visitor who needs a relay reaches them
@@ -66,6 +72,11 @@ export const onJoin = listener => { joinListeners.push(listener) }
 /** Calls the listener when `graph` is new, and once a second while the page is visible. @param {() => void} listener */
 export const onChange = listener => { changeListeners.push(listener) }
 
+/** Calls the listener when the page begins to wait for a password. @param {() => void} listener */
+export const onLock = listener => { lockListeners.push(listener) }
+
+/** Tells rooms apart, which may share a topic. It contains the room's secret, so it must stay in memory. */
+export const roomId = () => JSON.stringify([tab.topic, tab.password, key])
 export const everyPeer = () => [me, ...extras.map(({ peer }) => peer)]
 /** The peers of the topic that do not run in this page. */
 export const remoteMembers = () => [...graph.nodes.values()].filter(({ isLocal }) => !isLocal)
@@ -77,6 +88,7 @@ export function refresh () {
   isRefreshScheduled = true
   setTimeout(() => {
     isRefreshScheduled = false
+    if (isMoving) return
     graph = graphOf(everyPeer(), removed)
     for (const listener of changeListeners) listener()
   }, REFRESH_DELAY_MS)
@@ -115,18 +127,64 @@ function start (options) {
   return peer
 }
 
-/** Joins the room in the page's URL, with the key in that URL or this tab's password. */
-export async function join () {
+/**
+ * Starts a peer that uses only the store of another room. It meets nobody, because the members of
+ * the current room would take it for somebody with a wrong password.
+ * @param {string} topic @param {string} password
+ */
+export function startOutsider (topic, password) {
+  const peer = new Easypeers(topic, { tracker, iceServers: [], ...password && { password } })
+  peer.pauseTrackers()
+  return peer
+}
+
+/**
+ * Returns the password for the room in the page's URL: '' for none, and `undefined` if the visitor
+ * has to be asked. A visitor who comes from a room with a password may expect it to hold here too,
+ * and so is asked, unless this entry of the tab's history has been an open room before.
+ */
+function passwordForUrl () {
+  if (keyOf() !== undefined) return ''
+  if (tab.password && tab.topic === topicOf()) return tab.password
+  return isProtected() || (tab.password && !history.state?.isOpen) ? undefined : ''
+}
+
+/** Makes the URL say whether the room has a password, so that Back and a copied URL do not lead to its open twin. @param {boolean} hasPassword */
+function markUrl (hasPassword) {
+  if (keyOf() !== undefined) return
+  history.replaceState({ isOpen: !hasPassword }, '', hasPassword === isProtected() ? location.href : fragmentOf(topicOf(), { hasPassword }))
+}
+
+/** Follows a change of the page's URL. */
+export async function follow () {
+  const isSameRoom = !isMoving && topicOf() === tab.topic && keyOf() === key && passwordForUrl() === tab.password
+  if (isSameRoom) markUrl(tab.password !== '')
+  else await join()
+}
+
+/**
+ * Leaves the current room, and joins the one in the page's URL. If that needs a password which the
+ * page does not have, the page waits for another call.
+ * @param {string} [password] '' for none
+ */
+export async function join (password = passwordForUrl()) {
   const attempt = ++joins
+  isMoving = true
+  isLocked = password === undefined
+  key = keyOf()
+  Object.assign(tab, { topic: topicOf(), password: password ?? '' })
+  markUrl(password !== '')
+  removeExtras(extras)
+  if (isLocked) for (const listener of lockListeners) listener()
   // The old peer has to leave first, because the tracker refuses a second peer with the same identity.
   await Promise.race([me?.close(), new Promise(resolve => setTimeout(resolve, CLOSE_TIMEOUT_MS))])
-  // A later call has overtaken this one.
-  if (attempt !== joins) return
+  // A later call has overtaken this one, or will follow when the library has loaded.
+  if (attempt !== joins || isLocked || !Easypeers) return
+  if (key === '') throw Object.assign(new Error('it ends before its key'), { code: 'bad_key' })
   me?.removeAllListeners()
   removeExtras(extras)
-  key = keyOf()
-  if (topicOf() !== tab.topic || key) Object.assign(tab, { topic: topicOf(), password: '' })
-  me = start({ identity: Uint8Array.from(tab.seed), history: HISTORY_MS, name: preferences.name || undefined, profile: { page: 'person' } })
+  me = start({ identity: Uint8Array.from(tab.seed), history: HISTORY_MS, ...preferences.name && { name: preferences.name }, profile: { page: 'person' } })
+  isMoving = false
   me.on('state', refresh).on('join', refresh).on('update', refresh).on('leave', refresh)
   me.iceServers().then(servers => {
     stunServers = servers.flatMap(({ urls }) => urls).filter(url => url.startsWith('stun')).map(urls => ({ urls }))

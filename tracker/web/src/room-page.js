@@ -5,17 +5,17 @@ import { byId } from './dom.js'
 import { startFiles } from './files/files.js'
 import { loadLibrary } from './load-library.js'
 import { createMap } from './map/map.js'
-import { graph, join, key, onChange, onJoin } from './mesh.js'
+import { follow, graph, join, onChange, onJoin } from './mesh.js'
 import { showToast } from './toast.js'
 import { startNotes } from './notes/notes.js'
 import { startPanel } from './panel.js'
-import { codeOf, keyOf, topicOf } from './urls.js'
+import { startPasswordForm } from './password-form.js'
+import { codeOf } from './urls.js'
 import { startPointers } from './pointers.js'
 import { startTrackerStats } from './tracker-stats.js'
 import { startSettings } from './settings.js'
 import { startShare } from './share.js'
 import { fail, offerRetry, startStatus } from './status.js'
-import { tab } from './storage.js'
 import { startMemberTable } from './member-table.js'
 import { startSnippetCard } from './snippet-card.js'
 import { cutSoon, linksToCut, isHealing, startMeshControls } from './mesh-controls.js'
@@ -38,6 +38,7 @@ export async function startRoom () {
   startDemo()
   startStatus()
   startSettings()
+  startPasswordForm()
   startShare()
   startSnippetCard()
   startTrackerStats()
@@ -57,9 +58,7 @@ export async function startRoom () {
   try {
     await loadLibrary(offerRetry)
     await join()
-    addEventListener('hashchange', () => {
-      if (codeOf() === undefined && (topicOf() !== tab.topic || keyOf() !== key)) join().catch(() => location.reload())
-    })
+    addEventListener('hashchange', () => { if (codeOf() === undefined) follow().catch(() => location.reload()) })
     console.log(`Easypeers: this page's peer is \`easypeers\`. Try
   easypeers.send('your message')
   easypeers.on('message', data => console.log(data.from, data.message))

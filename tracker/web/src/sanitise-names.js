@@ -13,12 +13,19 @@ const MAX_NAME_CHARS = 40
  * message in memory.
  * @param {string} name
  */
-export function clean (name) {
+function clean (name) {
   const normal = name.normalize('NFKC')
   const isJoined = (/** @type {number} */ at) => normal.charCodeAt(at - 1) > 0xff && normal.charCodeAt(at + 1) > 0xff
   const visible = normal.replace(/[\p{Cc}\p{Cf}\p{Co}\p{Cs}\p{DI}\u2800]/gu, (character, at) =>
     '\u200c\u200d\ufe0f'.includes(character) && isJoined(at) ? character : '')
   return [...visible.replace(/\p{Z}+/gu, ' ').trim()].slice(0, MAX_NAME_CHARS).join('')
+}
+
+/** Returns the name of a member as it can be shown, or '' if that is the page's own word for the visitor. @param {string} name */
+export function cleanName (name) {
+  const shown = clean(name)
+  // The Cyrillic and Greek letters look like Latin ones.
+  return /^\P{L}*[yуүυ][oоο0][uυս]\P{L}*$/iu.test(shown) ? '' : shown
 }
 
 /** Replaces control characters, so that a change of text direction cannot disguise the file's extension. @param {string} name */
@@ -27,5 +34,5 @@ export const cleanFileName = name => name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, 
 /** Splits a message into the name in front of it, which may be empty, and its text. @param {string} text */
 export function splitName (text) {
   const at = text.indexOf(NAME_SEPARATOR)
-  return at > 0 && at <= MAX_NAME_CHARS ? [clean(text.slice(0, at)), text.slice(at + NAME_SEPARATOR.length)] : ['', text]
+  return at > 0 && at <= MAX_NAME_CHARS ? [cleanName(text.slice(0, at)), text.slice(at + NAME_SEPARATOR.length)] : ['', text]
 }

@@ -4,8 +4,8 @@
 // which only allows reading them. A visitor with the edit key can choose which one to share.
 import { encode } from 'uqr'
 import { byId, makeCopyButton } from './dom.js'
-import { key as joinedKey, me, onJoin } from './mesh.js'
-import { keyOf, linkOf, topicOf } from './urls.js'
+import { key as joinedKey, me, onJoin, onLock } from './mesh.js'
+import { isProtected, keyOf, linkOf, topicOf } from './urls.js'
 import { tab } from './storage.js'
 
 /** The size of one module, which is one square of the QR code. */
@@ -29,6 +29,7 @@ function drawCode (text) {
 
 const RIGHTS = {
   open: 'Anyone who joins with this link can chat and edit the notes.',
+  password: 'This link asks for the password, which it does not contain. Tell the password separately.',
   edit: 'Anyone with this link can edit and erase the notes. You cannot take that right back.',
   view: 'Anyone with this link can read the notes, but not edit them.'
 }
@@ -41,16 +42,20 @@ const fetchNetworkHost = () => fetch(new URL('network.json', import.meta.url))
   .then(response => response.json())
   .then(({ host }) => host, () => null)
 
+/** @type {string | null} */
+let networkHost = null
+
+/** Replaces `localhost` in a link, so that other devices can open it. @param {string} link */
+export const shareable = link => link.replace(location.host, networkHost ?? location.host)
+
 export function startShare () {
   const choice = /** @type {HTMLSelectElement} */ (byId('link-kind'))
   const card = /** @type {HTMLDetailsElement} */ (byId('code'))
   /** The view key that belongs to the edit key in the page's address, once the peer has joined with it. @type {string | null} */
   let viewKey = null
   const key = () => viewKey && choice.value === 'view' ? viewKey : keyOf()
-  /** Replaces `localhost` in the link, so that other devices can open it. @type {string | null} */
-  let networkHost = null
-  const link = () => linkOf(topicOf(), key()).replace(location.host, networkHost ?? location.host)
-  const rights = () => key() ? key()?.startsWith('edit') ? 'edit' : 'view' : 'open'
+  const link = () => shareable(linkOf(topicOf(), { key: key(), hasPassword: isProtected() }))
+  const rights = () => key() ? key()?.startsWith('edit') ? 'edit' : 'view' : isProtected() ? 'password' : 'open'
   const show = () => {
     choice.hidden = !viewKey
     byId('link-rights').textContent = RIGHTS[rights()]
@@ -59,7 +64,8 @@ export function startShare () {
   }
   makeCopyButton(byId('share'), link)
   // An edit key cannot be revoked, so the card opens with its warning and offers the read-only link.
-  byId('share').addEventListener('click', () => { card.open ||= rights() === 'edit' })
+  // It also opens to say that a link alone is not enough.
+  byId('share').addEventListener('click', () => { card.open ||= ['edit', 'password'].includes(rights()) })
   if (/^(localhost|127\.|\[::1\])/.test(location.hostname)) {
     byId('here').hidden = false
     fetchNetworkHost().then(host => {
@@ -73,6 +79,7 @@ export function startShare () {
     if (topicOf() !== tab.topic || keyOf() !== joinedKey) viewKey = null
     show()
   })
+  onLock(show)
   onJoin(() => {
     viewKey = me.canWrite ? me.viewKey : null
     show()

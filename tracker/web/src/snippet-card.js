@@ -2,9 +2,9 @@
 // Files.
 import { byId, makeCopyButton, element, tabs } from './dom.js'
 import { onJoin } from './mesh.js'
+import { onNotesFound } from './notes/notes.js'
 import { onView, view } from './panel.js'
 import { home, keyOf, topicOf, tracker } from './urls.js'
-import { hasStore } from './tracker-stats.js'
 import { snippets } from './snippets.js'
 import { tab } from './storage.js'
 
@@ -21,9 +21,8 @@ const coloured = code => code.split(TOKENS).map((part, at) =>
 
 export function startSnippetCard () {
   let chosen = ''
-  /** Whether the tracker has a document store, so that the snippet for the notes can use `keep`. */
-  let isKept = false
-  const all = () => snippets[view]({ tracker, home, topic: topicOf(), secret: keyOf() ? 'key' : tab.password && 'password', hasStore: isKept })
+  let notes = { name: 'notes', keep: false }
+  const all = () => snippets[view]({ tracker, home, topic: topicOf(), secret: keyOf() ? 'key' : tab.password && 'password', notes })
   const showCode = () => byId('snippet-code').replaceChildren(...coloured(all()[chosen]))
 
   function show () {
@@ -41,10 +40,9 @@ export function startSnippetCard () {
   })
   makeCopyButton(byId('copy-snippet'), () => all()[chosen])
   byId('ws-url').textContent = tracker
-  onView(async () => {
-    show()
-    if (view !== 'notes') return
-    isKept = await hasStore()
+  onView(show)
+  onNotesFound(found => {
+    notes = found
     showCode()
   })
   onJoin(show)

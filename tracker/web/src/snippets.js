@@ -4,7 +4,7 @@
 /**
  * `tracker` is the tracker's WebSocket URL, and `home` is the page's URL, which ends with a slash.
  * `secret` is the option that the room needs, `key` or `password`, or is empty.
- * @typedef {{ tracker: string, home: string, topic: string, secret: string, hasStore: boolean }} Context
+ * @typedef {{ tracker: string, home: string, topic: string, secret: string, notes: import('./notes/notes.js').Place }} Context
  */
 
 /** Quotes text as one argument for a shell. @param {string} text */
@@ -97,7 +97,7 @@ import * as Y from 'yjs'
 
 ${joinLine(context, false)}
 const doc = new Y.Doc()
-new EasypeersProvider(peer, doc, { channel: 'notes'${context.hasStore ? ', keep: true' : ''} })
+new EasypeersProvider(peer, doc, { channel: '${context.notes.name}'${context.notes.keep ? ', keep: true' : ''} })
 
 const notes = doc.getText('notes')
 notes.observe(() => console.log(notes.toString()))

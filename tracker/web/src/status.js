@@ -3,11 +3,12 @@
 import { demoPeers } from './demo-peers.js'
 import { byId, messageOf, plural, setText } from './dom.js'
 import { retryButton } from './load-library.js'
-import { graph, isPaused, me, onChange, refresh } from './mesh.js'
+import { graph, isPaused, key, me, onChange, onJoin, onLock, refresh } from './mesh.js'
+import { tab } from './storage.js'
 import { query } from './urls.js'
 
 /** The status codes that turn the light red while the page has no link. */
-const FAILURES = ['tracker_refused', 'identity_in_use', 'password_mismatch', 'link_failed', 'no_network']
+const FAILURES = ['tracker_refused', 'identity_in_use', 'link_failed', 'no_network']
 
 /** The tracker's explanation, if it refuses this page. */
 let refusal = ''
@@ -18,9 +19,23 @@ function whilePaused () {
   return links.some(({ transport }) => transport === 'websocket') ? 'It still carries the links that lack WebRTC' : 'The mesh is on its own'
 }
 
+/** Says how the neighbours are linked, as in ", 4 of them directly". */
+function howLinked () {
+  /** @type {string[]} */
+  const ways = me.peers().map(({ transport, relayed }) => transport === 'websocket' ? 'through the tracker' : relayed ? 'through a relay' : 'directly')
+  return ['directly', 'through a relay', 'through the tracker'].filter(way => ways.includes(way))
+    .map((way, at) => `, ${ways.filter(other => other === way).length}${at ? '' : ' of them'} ${way}`).join('')
+}
+
+function whyMismatched () {
+  if (key) return 'The others here have another key or a password. Ask them for their link.'
+  return tab.password ? 'Wrong password. The others here use another one.' : 'The others here use a password or a key.'
+}
+
 /** Returns the colour of the light (`good`, `busy` or `bad`) and the text. */
 function sentence () {
   const { links, trackers, state, reason, code } = me.status()
+  if (code === 'password_mismatch') return ['bad', whyMismatched()]
   // This tab's additional peers do not count until a path of links leads to them.
   const apart = [...graph.nodes.values()].filter(({ id, isLocal }) => isLocal && !graph.paths.has(id))
   const others = Math.max(links, graph.nodes.size - apart.length - 1)
@@ -30,7 +45,7 @@ function sentence () {
   const parts = []
   if (links) {
     const all = `${me.membersArePartial ? 'more than ' : ''}${plural(others, isAlone ? 'demo peer' : 'peer')}`
-    parts.push(`Connected to ${all}${links < others ? `, ${links} of them directly` : ''}`)
+    parts.push(`Connected to ${all}${links < others ? howLinked() : ''}`)
   }
   if (links && isAlone && !isPaused && !trouble) parts.push('Nobody else is here yet')
   if (trackers === 0 && !navigator.onLine) parts.push('This device is offline')
@@ -70,6 +85,13 @@ export function startStatus () {
   onChange(() => {
     const [light, words] = sentence()
     show(light, words)
+    // Checking the connection does not help against a wrong password.
+    byId('help').hidden = me.status().code === 'password_mismatch'
+  })
+  onLock(() => show('busy', 'This room needs a password.'))
+  // The check needs the access token, and its link back needs the room.
+  onJoin(() => {
+    for (const link of document.querySelectorAll('a[href^="check"]')) link.setAttribute('href', `check${query}${location.hash}`)
   })
   pollRefusal()
 }

@@ -3,11 +3,34 @@
 import { byId } from './dom.js'
 
 const POLL_INTERVAL_MS = 2000
+const ANSWER_TIMEOUT_MS = 5000
+
+const fetchStats = () => fetch('stats.json', { cache: 'no-store', signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })
+
+/** @type {boolean | undefined} */
+let knownStore
+
+async function askForStore () {
+  const response = await fetchStats()
+  // A proxy may keep the statistics private for good. The store then says itself if it is missing.
+  const isRefused = [401, 403, 404].includes(response.status)
+  const { store } = await response.json().catch(() => ({}))
+  return typeof store === 'boolean' ? store : isRefused || undefined
+}
 
 /**
- * Resolves to whether the tracker stores documents (`--store`), and to false if it cannot be asked.
+ * Resolves to whether the tracker stores documents (`--store`). It asks until the tracker answers.
+ * @param {() => void} onSilence called after each failed attempt
+ * @returns {Promise<boolean>}
  */
-export const hasStore = () => fetch('stats.json').then(response => response.json()).then(({ store }) => store === true, () => false)
+export async function hasStore (onSilence) {
+  // A store that was missing may have come with a restart.
+  knownStore ||= await askForStore().catch(() => undefined) ?? knownStore
+  if (knownStore !== undefined) return knownStore
+  onSilence()
+  await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS))
+  return hasStore(onSilence)
+}
 
 /** @param {number} seconds */
 function uptime (seconds) {
@@ -25,7 +48,7 @@ export function startTrackerStats () {
     if (isPolling || document.hidden || !box.hasAttribute('open')) return
     isPolling = true
     try {
-      const stats = await (await fetch('stats.json', { cache: 'no-store' })).json()
+      const stats = await (await fetchStats()).json()
       for (const id of ['connections', 'swarms', 'peers']) byId(id).textContent = stats[id] ?? '–'
       if (!stats.version) byId('uptime').textContent = 'This server keeps its counts private.'
       else byId('uptime').textContent = stats.draining ? 'The server is shutting down.' : `Version ${stats.version}, up for ${uptime(stats.uptime_seconds)}.`

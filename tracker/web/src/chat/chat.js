@@ -4,27 +4,28 @@
 //
 // A message goes to everybody, or *directly* to one chosen member. Its path is animated on the map
 // of peers.
-import { byId, field, messageOf, onSubmit, plural } from '../dom.js'
+import { byId, field, messageOf, plural } from '../dom.js'
 import { Easypeers } from '../load-library.js'
-import { graph, labelOf, me, onJoin } from '../mesh.js'
-import { clean, splitName } from '../sanitise-names.js'
-import { flag, showView } from '../panel.js'
+import { graph, me, onJoin } from '../mesh.js'
+import { cleanName, splitName } from '../sanitise-names.js'
+import { flag } from '../panel.js'
 import { tab } from '../storage.js'
-import { showToast } from '../toast.js'
+import { offerUndo, showToast } from '../toast.js'
+import { startComposer } from './composer.js'
 import { offerLegacyHistory } from './legacy-history.js'
 import { createList } from './message-list.js'
 import { readable } from './decode-text.js'
-import { Conversation, keyOf, prepend, read } from './store.js'
+import { Order } from './order.js'
+import { Conversation, MAX_TEXT_CHARS, keyOf, prepend, read } from './store.js'
 
-/** Longer texts are truncated, because a message may have up to 16 MiB. */
-const MAX_TEXT_CHARS = 4000
+/** @typedef {import('./store.js').Entry} Entry */
 
 const shortened = (/** @type {string} */ text) => text.length <= MAX_TEXT_CHARS
   ? { text }
   : { text: `${text.slice(0, MAX_TEXT_CHARS)}…`, cut: text.length - MAX_TEXT_CHARS }
 
 /** The name that a member gave itself, or ''. @param {import('easypeers').Member | undefined} member */
-const chosenName = member => member && member.name !== Easypeers.nicknameOf(member.address).name ? clean(member.name) : ''
+const chosenName = member => member && member.name !== Easypeers.nicknameOf(member.address).name ? cleanName(member.name) : ''
 
 /** Describes the receipt of a direct message. */
 const outcome = (/** @type {import('easypeers').Receipt} */ { result, hops = 0, rtt = 0 }) => ({
@@ -47,8 +48,7 @@ function createUnread () {
 }
 
 /**
- * Starts the chat. Returns a function that chooses who gets the next messages: one member, or
- * everybody for `null`.
+ * Starts the chat. Returns a function that chooses the member who gets the next messages.
  * @param {import('../map/map.js').MeshMap} map
  */
 export function startChat (map) {
@@ -56,66 +56,59 @@ export function startChat (map) {
   const countUnread = createUnread()
   const input = field('text')
   let conversation = new Conversation(null)
-  /**
-   * The peer address that gets the next message, or `null` for everybody.
-   * @type {string | null}
-   */
-  let target = null
+  /** It is missing until the page has joined a room. @type {Order} */
+  let order
+  /** Own messages whose outcome is not known yet. @type {Map<Entry, Conversation>} */
+  const pending = new Map()
   /**
    * The names that members have chosen, by peer address.
    * @type {Map<string, string>}
    */
   const names = new Map()
-  let joinedAt = 0
-
-  /** @param {string | null} address */
-  function setRecipient (address) {
-    target = address
-    byId('to').textContent = address ? `Only to ${labelOf(address)}` : 'To everybody'
-    input.placeholder = address ? `Only ${labelOf(address)} can read this` : 'Say something'
-    byId('compose').classList.toggle('direct', Boolean(address))
-    byId('everybody').hidden = !address
-    map.select(address)
-  }
 
   /** @param {import('easypeers').Message} message */
   function receive ({ id, from, message, data, binary, time, hops, direct, verified }) {
     if (conversation.knows(id)) return
     const [name, text] = binary ? ['', readable(data) ?? plural(data.length, 'byte')] : splitName(message)
-    // A message from before we joined was replayed by a neighbour, and is marked as `late`. The
-    // latency of other messages depends on the author's clock, which may be wrong, so it is kept
-    // only if it is plausible.
-    const ms = Date.now() - time
-    const timing = time < joinedAt - 500 ? { time, late: true } : { time: Date.now(), ...ms >= 0 && ms < 60_000 && { ms } }
-    const entry = { id, from, name: name || names.get(from), hops, direct, verified, ...shortened(text), ...timing }
+    /** @type {Entry} */
+    const entry = { id, from, name: name || names.get(from), hops, direct, verified, time, ...shortened(text), ...direct && { to: me.address } }
+    order.place(entry, time)
     list.add(entry)
     conversation.keep(entry)
     countUnread()
     flag('chat')
-    if (!timing.late) map.flow([[...graph.paths.get(from) ?? [from]].reverse()])
+    if (!entry.late) map.flow([[...graph.paths.get(from) ?? [from]].reverse()])
   }
 
-  async function send () {
-    const text = input.value.trim()
-    if (!text || !me) return
-    input.value = ''
-    const [to, sentIn, time] = [target, conversation, Date.now()]
+  /** @param {string} text @param {string | null} to @param {string} toName */
+  async function send (text, to, toName) {
+    const [sentIn, time] = [conversation, order.now()]
     // A direct message is never replayed, so a made-up id is enough. A broadcast gets its real id below.
-    const entry = { id: `${me.address} ${time}`, mine: true, from: me.address, time, direct: Boolean(to), ...shortened(text), ...to && { to, toName: labelOf(to) } }
+    /** @type {Entry} */
+    const entry = { id: `${me.address} ${Math.random()}`, mine: true, from: me.address, time, direct: Boolean(to), text, ...to && { to, toName } }
     const showOutcome = list.addOwn(entry)
     showOutcome('on its way')
     map.flow(to ? [graph.paths.get(to) ?? [me.address]] : [...graph.paths.values()])
+    pending.set(entry, sentIn)
     try {
       if (to) {
-        showOutcome(outcome(await me.send(to, text)))
+        entry.mark = outcome(await me.send(to, text))
       } else {
-        entry.id = await me.send(text)
-        showOutcome('✓ sent')
+        const id = await me.send(text)
+        if (!sentIn.knows(entry.id)) entry.id = id
+        entry.mark = '✓ sent'
       }
-      sentIn.keep(entry)
     } catch (error) {
-      showOutcome(`✗ not sent: ${messageOf(error)}`)
+      entry.mark = `✗ not sent: ${messageOf(error)}`
     }
+    pending.delete(entry)
+    showOutcome(entry.mark)
+    sentIn.keep(entry)
+  }
+
+  function storeBeforeLeaving () {
+    for (const [entry, sentIn] of pending) sentIn.keep(Object.assign(entry, { mark: '✗ not confirmed before the page was left. It may have arrived' }))
+    conversation.store()
   }
 
   /**
@@ -132,7 +125,7 @@ export function startChat (map) {
   /** Imports the messages of the page's first version. @param {string} topic @param {import('./legacy-history.js').Entry[]} earlier */
   function restore (topic, earlier) {
     conversation.store()
-    const entries = earlier.map((entry, at) => ({ ...entry, id: `earlier ${entry.time} ${at}`, from: entry.from ?? me.address, name: clean(entry.name ?? '') }))
+    const entries = earlier.map((entry, at) => ({ ...entry, id: `earlier ${entry.time} ${at}`, from: entry.from ?? me.address, name: cleanName(entry.name ?? '') }))
     if (!prepend(topic, entries)) return false
     if (topic === tab.topic) entries.forEach(list.add)
     return true
@@ -143,34 +136,28 @@ export function startChat (map) {
     const messages = conversation.clear()
     list.reset([])
     input.focus()
-    showToast('The messages are deleted from this browser.', {
-      undo () {
-        clearedIn.restore(messages)
-        if (clearedIn === conversation) list.reset(conversation.messages)
-        showToast('The messages are back.')
-      }
+    offerUndo('The messages are deleted from this browser.', () => {
+      clearedIn.restore(messages)
+      if (clearedIn === conversation) list.reset(conversation.messages)
+      showToast('The messages are back.')
     })
   }
 
   onJoin(peer => {
-    if (!joinedAt) offerLegacyHistory(byId('earlier'), restore, () => input.focus())
+    if (!order) offerLegacyHistory(byId('earlier'), restore, () => input.focus())
     if (!byId('earlier').hidden) flag('chat')
-    joinedAt = Date.now()
     conversation.store()
     conversation = new Conversation(tab.password || me.viewKey ? null : tab.topic)
+    order = new Order(peer, conversation.messages, moved => {
+      list.move(moved)
+      conversation.storeSoon()
+    })
     names.clear()
     list.reset(conversation.messages)
-    setRecipient(null)
     peer.on('message', receive).on('join', learnName).on('update', learnName).on('leave', ({ address }) => names.delete(address))
   })
-  onSubmit('compose', send)
-  byId('everybody').addEventListener('click', () => {
-    setRecipient(null)
-    input.focus()
-  })
   byId('clear').addEventListener('click', clear)
-  addEventListener('keydown', ({ key }) => { if (key === 'Escape' && target) setRecipient(null) })
-  addEventListener('pagehide', () => conversation.store())
+  addEventListener('pagehide', storeBeforeLeaving)
   addEventListener('storage', ({ key }) => {
     if (conversation.topic === null || key !== keyOf(conversation.topic) || read(conversation.topic).messages.length) return
     // Another tab has cleared the conversation.
@@ -178,10 +165,5 @@ export function startChat (map) {
     list.reset([])
   })
 
-  return (/** @type {string | null} */ address) => {
-    setRecipient(address)
-    if (!address) return
-    showView('chat')
-    input.focus()
-  }
+  return startComposer(map, send)
 }

@@ -2,6 +2,7 @@
 import { button, byId, element, plural } from '../dom.js'
 import { Easypeers } from '../load-library.js'
 import { me } from '../mesh.js'
+import { cleanName } from '../sanitise-names.js'
 import { MAX_SHOWN_MESSAGES } from './store.js'
 
 /** @typedef {import('./store.js').Entry} Entry */
@@ -10,18 +11,40 @@ import { MAX_SHOWN_MESSAGES } from './store.js'
 const PREVIEW_CHARS = 600
 
 /**
+ * Says whom a direct message is for. The tabs of a browser share their stored messages, but each tab is a member of its own.
+ * @param {Entry} entry
+ */
+function receiverOf ({ from, to, toName }) {
+  if (to === me.address) return 'only to you'
+  if (!to) return 'direct message to this browser'
+  return `only to ${cleanName(toName ?? '') || Easypeers.nicknameOf(to).name}${from === me.address ? '' : ', in another tab'}`
+}
+
+/**
+ * Leaves out one copy of each direct message between two tabs of this browser, both of which have stored it.
+ * @param {Entry[]} messages
+ */
+function withoutTwins (messages) {
+  const areTwins = (/** @type {Entry} */ one, /** @type {Entry} */ other) =>
+    other.direct && !other.mine !== !one.mine && other.from === one.from && other.to === one.to && other.text === one.text
+  // The receiving tab shows the receiver's copy, and every other tab the author's.
+  return messages.filter(entry => !entry.direct || !entry.mine === (entry.to === me.address) || !messages.some(other => areTwins(entry, other)))
+}
+
+/**
  * The line above a message: its author, and how and when it arrived.
  * @param {Entry} entry
  */
 function headOf (entry) {
-  const isMine = entry.mine || entry.from === me.address
+  const isMine = (entry.mine && !entry.direct) || entry.from === me.address
+  const name = cleanName(entry.name ?? '')
   const nickname = Easypeers.nicknameOf(entry.from)
-  const who = element('b', { className: 'person', title: entry.from }, isMine ? 'You' : entry.name || nickname.name)
+  const who = element('b', { className: 'person', title: entry.from }, isMine ? 'You' : name || nickname.name)
   who.style.setProperty('--person', nickname.colour)
   const facts = [
     // The nickname distinguishes people with the same name, and this tab from the same person's other tabs.
-    (isMine ? entry.from !== me.address : entry.name) && nickname.name,
-    entry.direct && (isMine ? `only to ${entry.toName || Easypeers.nicknameOf(entry.to ?? entry.from).name}` : 'only to you'),
+    (isMine ? entry.from !== me.address : name) && nickname.name,
+    entry.direct && receiverOf(entry),
     entry.hops && plural(entry.hops, 'hop'),
     entry.ms !== undefined && `${entry.ms} ms`,
     entry.verified === false && 'not verified: anyone may have written this',
@@ -52,13 +75,19 @@ export function createList () {
   // The box changes its size for a phone's keyboard, for example.
   new ResizeObserver(keepAtEnd).observe(list)
 
+  /** @param {Element} item @param {number} time */
+  function insert (item, time) {
+    let before = list.lastElementChild
+    while (before && (entries.get(before)?.time ?? 0) > time) before = before.previousElementSibling
+    list.insertBefore(item, before ? before.nextSibling : list.firstChild)
+  }
+
   /** @param {Entry} entry */
   function add (entry) {
     const item = element('li', { className: entry.direct ? 'direct' : '' }, headOf(entry), textOf(entry))
+    if (entry.mark) item.append(element('p', { className: 'tick' }, entry.mark))
     entries.set(item, entry)
-    let before = list.lastElementChild
-    while (before && (entries.get(before)?.time ?? 0) > entry.time) before = before.previousElementSibling
-    list.insertBefore(item, before ? before.nextSibling : list.firstChild)
+    insert(item, entry.time)
     while (list.children.length > MAX_SHOWN_MESSAGES) list.firstElementChild?.remove()
     byId('empty').hidden = true
     byId('clear').hidden = false
@@ -87,7 +116,19 @@ export function createList () {
       list.replaceChildren()
       byId('empty').hidden = false
       isAtEnd = byId('clear').hidden = true
-      messages.forEach(add)
+      withoutTwins(messages).forEach(add)
+    },
+
+    /** Gives messages whose time has changed their new places. @param {Entry[]} moved */
+    move (moved) {
+      const items = new Map([...list.children].map(item => [entries.get(item), item]))
+      for (const entry of moved) items.get(entry)?.remove()
+      for (const entry of moved) {
+        const item = items.get(entry)
+        item?.firstChild?.replaceWith(headOf(entry))
+        if (item) insert(item, entry.time)
+      }
+      keepAtEnd()
     },
 
     /**

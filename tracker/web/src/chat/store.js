@@ -7,7 +7,8 @@ import { load, save } from '../storage.js'
  * @property {string} id
  * @property {string} from
  * @property {string} text
- * @property {number} time
+ * @property {number} time by this device's clock
+ * @property {number} [sent] the time by its author's clock
  * @property {string} [name] what the author calls itself
  * @property {number} [cut] characters that are missing from `text`
  * @property {number} [hops]
@@ -16,10 +17,13 @@ import { load, save } from '../storage.js'
  * @property {boolean} [verified]
  * @property {boolean} [late] whether it is from before this page joined
  * @property {boolean} [mine] whether it was written in this browser
- * @property {string} [to]
+ * @property {string} [mark] what has become of a message that was written in this browser
+ * @property {string} [to] the receiver of a direct message
  * @property {string} [toName]
  */
 
+/** The longest text that the page sends. Longer ones of other programs are truncated, because a message may have up to 16 MiB. */
+export const MAX_TEXT_CHARS = 20_000
 export const MAX_SHOWN_MESSAGES = 200
 const MAX_STORED_MESSAGES = 100
 /** The number of ids that are remembered, so that their messages are not shown twice. It covers what neighbours replay. */
@@ -76,13 +80,13 @@ export class Conversation {
   knows (id) { return this.#known.has(id) }
 
   /**
-   * Adds a message, and remembers its id.
+   * Adds a message unless it is there already, and remembers its id.
    * @param {Entry} entry
    */
   keep (entry) {
+    if (!this.knows(entry.id)) this.messages = [...this.messages, entry].slice(-MAX_STORED_MESSAGES)
     this.#known.add(entry.id)
     if (this.#known.size > MAX_KNOWN_IDS) this.#known.delete(this.#known.values().next().value ?? '')
-    this.messages = [...this.messages, entry].slice(-MAX_STORED_MESSAGES)
     this.storeSoon()
   }
 

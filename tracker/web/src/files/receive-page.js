@@ -10,7 +10,8 @@ import { byId, makeCopyButton, element, messageOf, plural } from '../dom.js'
 import { Easypeers, retryButton, loadLibrary } from '../load-library.js'
 import { cleanFileName } from '../sanitise-names.js'
 import { tracker } from '../urls.js'
-import { askForSaveFile, createBlobSink, download, coalesceChunks, isAbort, isFull, sizeOf } from './saving.js'
+import { readCode } from './code.js'
+import { MAX_BLOB_ARCHIVE_BYTES, askForSaveFile, createBlobSink, download, coalesceChunks, isAbort, isFull, nameInArchive, sizeOf } from './saving.js'
 import { SenderClient } from './sender-client.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
@@ -23,10 +24,9 @@ const SENDER_SEARCH_TIMEOUT_MS = 30_000
  */
 const EMPTY_ROOM_GRACE_MS = 2000
 const MAX_LISTED_FILES = 200
-/** Above this many bytes, an archive goes straight to the disk if the browser can do that. */
-const MAX_BLOB_ARCHIVE_BYTES = 20e6
 
 const EXPIRED_MESSAGE = 'Nobody offers anything under this link. It works once, and only while the sender waits. Ask for a new one.'
+const WRONG_WORDS_MESSAGE = 'The words of this code are wrong, and three wrong tries end the offer. Ask the sender for the link again.'
 
 /** @param {string} words */
 function showState (words, className = '') {
@@ -46,10 +46,12 @@ function findSender (peer) {
   const isDead = () => performance.now() - answered >= EMPTY_ROOM_GRACE_MS && peer.stats().members === peer.members().length + 1
   return new Promise((resolve, reject) => {
     const check = () => {
+      const { code, reason } = peer.status()
       const sender = peer.members().find(({ profile }) => profile.send === 1)
       if (peer.stats().members !== null) answered = Math.min(answered, performance.now())
       if (sender) resolve(sender.address)
-      else if (peer.status().code === 'password_mismatch') reject(new Error('The words of this code are wrong. Ask the sender for the link again.'))
+      else if (code === 'password_mismatch') reject(new Error(WRONG_WORDS_MESSAGE))
+      else if (code === 'tracker_refused') reject(new Error(`The tracker refuses this page: ${reason}.`))
       else if (isDead()) showState(EXPIRED_MESSAGE, 'bad')
     }
     peer.on('join', check).on('state', check)
@@ -90,8 +92,7 @@ async function * entries (source, listing, missed) {
   const { files, folders, details } = listing
   /** @param {string} name @param {import('./sender-client.js').Stamp | undefined} stamp @param {boolean} isFolder */
   const about = (name, stamp, isFolder) => ({
-    // Windows would take `a:` for a drive.
-    name: name.replace(/^([a-z]):/i, '$1%3A'),
+    name: nameInArchive(name),
     // A ZIP archive can only store dates from 1980 to 2107.
     lastModified: stamp && new Date(Math.min(Math.max(Number(stamp[0]) || 0, 315_619_200), 4_354_732_800) * 1000),
     mode: isFolder || stamp?.[2] ? 0o755 : 0o644
@@ -177,11 +178,10 @@ function offerSaving (peer, source, listing) {
 /** @param {string} code such as `4821-otter-lemon-harbor` */
 export async function startReceiving (code) {
   document.body.classList.add('receiving')
-  const [, number, password] = /^(\d{4})-([a-z]+-[a-z]+-[a-z]+)$/.exec(code.toLowerCase().replace(/(%20|[ +-])+/g, '-')) ?? []
-  if (!number) return showState(`"${code.slice(0, 80)}" is not a code. A code looks like 4821-otter-lemon-harbor. Ask the sender for the link again.`, 'bad')
   /** @type {Peer | undefined} */
   let peer
   try {
+    const { number, password } = readCode(code)
     await loadLibrary(retry => {
       showState('This page could not download its peer. ', 'bad')
       byId('receive-state').append(retryButton(() => {

@@ -13,6 +13,12 @@ export function sizeOf (bytes) {
   return `${Number((bytes / 1000 ** power).toPrecision(3))} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`
 }
 
+/** Above this many bytes, an archive goes straight to the disk if the browser can do that. */
+export const MAX_BLOB_ARCHIVE_BYTES = 20e6
+
+/** Escapes the colon in a name such as `a:b`, which Windows would take for a drive. @param {string} name */
+export const nameInArchive = name => name.replace(/^([a-z]):/i, '$1%3A')
+
 const lastPart = (/** @type {string} */ name) => name.slice(name.lastIndexOf('/') + 1)
 
 /**

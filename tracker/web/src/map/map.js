@@ -24,10 +24,10 @@ const MAX_ANIMATED_HOPS = 600
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
 /**
- * Creates the map. `onNode` gets the clicked peer, or `null` for the background and the visitor's
- * own node. `onLink` gets the ends of a link that the user wants to cut.
+ * Creates the map. `onNode` gets the clicked peer, unless that is the visitor's own.
+ * `onLink` gets the ends of a link that the user wants to cut.
  * @param {{ canvas: HTMLCanvasElement, stage: HTMLElement, fit: HTMLElement }} elements `fit` is a button that ends the zoom
- * @param {{ onNode: (id: string | null) => void, onLink: (a: string, b: string) => void }} listeners for clicks
+ * @param {{ onNode: (id: string) => void, onLink: (a: string, b: string) => void }} listeners for clicks
  */
 export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
   const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext('2d'))
@@ -116,7 +116,7 @@ export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
     if (line && isOnHandle && line === marks.hovered) return onLink(line.from.node.id, line.to.node.id)
     // A touch screen has no hover, so the first tap shows the button and the second cuts the link.
     hover(line)
-    if (!line) onNode(dot && !dot.node.isMe ? dot.node.id : null)
+    if (dot && !dot.node.isMe) onNode(dot.node.id)
   })
   canvas.addEventListener('pointermove', event => {
     const { dot, line, isOnHandle } = find(event)

@@ -4,29 +4,31 @@ import { EasypeersProvider } from 'easypeers/yjs'
 import * as Y from 'yjs'
 import { difference } from './text-diff.js'
 
-/** @typedef {{ others: number, isSaved: boolean, trouble?: Error & { code?: string } }} State `trouble` is the last error of the store. */
+export { deleteStored, nameBehind } from './stored.js'
+
+/** @typedef {ReturnType<typeof edit>} Editor */
+/** @typedef {{ others: number, isLoaded: boolean, isSaved: boolean, trouble?: Error & { code?: string } }} State `trouble` is the last error of the store. */
 
 /**
- * Binds `box` to the room's notes. Returns the functions that append a text, that end the editing,
- * and that erase the notes from the store.
+ * Binds `box` to the room's notes. It stays read-only until they have loaded.
  * @param {import('easypeers').Easypeers} peer
  * @param {HTMLTextAreaElement} box
- * @param {boolean} keep whether the tracker has a store
+ * @param {import('./notes.js').Place} place
  * @param {{ onEdit: () => void, onState: (state: State) => void }} listeners `onEdit` is for edits of others
- * @param {string} first the text of new notes
  */
-export function edit (peer, box, keep, { onEdit, onState }, first = '') {
+export function edit (peer, box, { name, keep }, { onEdit, onState }) {
   // Writing to a textarea ends the word that an input method is composing. So the textarea is bound to a copy of the document, and remote
   // updates wait until the composition ends.
   const shared = new Y.Doc()
   const copy = new Y.Doc()
   const text = copy.getText('notes')
-  const provider = new EasypeersProvider(peer, shared, { channel: 'notes', keep })
+  const provider = new EasypeersProvider(peer, shared, { channel: name, keep })
   const history = new Y.UndoManager(text, { trackedOrigins: new Set([box]) })
   const ended = new AbortController()
   /** @type {Uint8Array[]} */
   const waiting = []
   let isComposing = false
+  let isLoaded = false
   let isClosed = false
 
   // A textarea drops carriage returns, which would shift every position behind them.
@@ -93,8 +95,8 @@ export function edit (peer, box, keep, { onEdit, onState }, first = '') {
   /** @type {Error | undefined} */
   let trouble
   function report () {
-    if (provider.saved) trouble = undefined
-    if (!isClosed) onState({ others: provider.awareness.getStates().size - 1, isSaved: provider.saved, trouble })
+    if (isLoaded && provider.saved) trouble = undefined
+    if (!isClosed) onState({ others: provider.awareness.getStates().size - 1, isLoaded, isSaved: provider.saved, trouble })
   }
   provider.on('error', error => {
     if (error.code) trouble = error
@@ -106,8 +108,17 @@ export function edit (peer, box, keep, { onEdit, onState }, first = '') {
   provider.awareness.on('change', report)
   // Publish an awareness state, by which the other editors count this one.
   provider.awareness.setLocalStateField('editor', 'textarea')
-  box.readOnly = !peer.canWrite
-  if (first) text.insert(0, box.value = first)
+
+  async function load () {
+    await provider.loaded
+    if (isLoaded || ended.signal.aborted) return
+    isLoaded = true
+    trouble = undefined
+    box.readOnly = !peer.canWrite
+    report()
+  }
+  // After a refusal the provider keeps trying, and `loaded` is a new promise.
+  provider.on('synced', () => load().catch(() => {}))
 
   function stopEditing () {
     if (!ended.signal.aborted) Object.assign(box, { value: '', readOnly: true })
@@ -115,15 +126,24 @@ export function edit (peer, box, keep, { onEdit, onState }, first = '') {
   }
 
   return {
+    /** Rejects with the store's first refusal. */
+    loaded: load(),
     /** @param {string} more */
     append (more) {
       box.value += box.value ? `\n${more}` : more
       readBox()
     },
+    snapshot: () => ({ text: box.value, state: Y.encodeStateAsUpdate(copy), isSaved: provider.saved }),
+    /** Resolves to true once every edit is in the store, and to false if the editing ends first. @returns {Promise<boolean>} */
+    saved: () => new Promise(resolve => {
+      if (provider.saved) resolve(true)
+      provider.on('saved', () => { if (provider.saved) resolve(true) })
+      ended.signal.addEventListener('abort', () => resolve(false))
+    }),
     close () {
       isClosed = true
       stopEditing()
-      provider.destroy()
+      return provider.destroy()
     },
     erase: () => provider.erase()
   }
