@@ -272,7 +272,8 @@ impl<C> Values<C> {
                 self.out.push_back(Output::Delivered(call.caller, rtt));
             }
             // The datagrams get through, so the periodic reliable copy can be postponed.
-            key.copy_deadlines = (key.copy_deadlines)
+            key.copy_deadlines = key
+                .copy_deadlines
                 .map(|(paused, _)| (paused, now.saturating_add(RELIABLE_COPY_INTERVAL)));
             !key.calls.is_empty()
         });
@@ -281,7 +282,8 @@ impl<C> Values<C> {
     /// Sends the datagrams that wait, and the last values of keys that have paused. Call it at
     /// [`poll_timeout`](Self::poll_timeout).
     pub fn advance(&mut self, now: Mono, near: &[Near]) {
-        (self.rate_limits).retain(|link, _| near.iter().any(|neighbor| neighbor.link == *link));
+        self.rate_limits
+            .retain(|link, _| near.iter().any(|neighbor| neighbor.link == *link));
         self.retry = None;
         let mut packets = Vec::new();
         for mut key in std::mem::take(&mut self.keys) {

@@ -178,7 +178,9 @@ impl Mesh {
             Input::BrokenRule(link) => self.penalize(now, link, Penalty::BrokenRule),
             Input::Frame { link, frame } => self.on_frame(now, link, frame),
             Input::Gossip(arrival) => {
-                let is_data = (self.broadcast).warrants_early_probe(now.mono, &arrival.message);
+                let is_data = self
+                    .broadcast
+                    .warrants_early_probe(now.mono, &arrival.message);
                 if self.neighbors.note_heard(now.mono, arrival.link, is_data) {
                     self.broadcast_input(now, broadcast::Input::Gossip(arrival));
                 }
@@ -412,7 +414,8 @@ impl Mesh {
 
     fn topology_input(&mut self, now: Now, input: topology::Input) {
         let is_busy = self.broadcast.is_busy(now.mono);
-        (self.topology).note_tree(&self.neighbors, self.broadcast.tree(), is_busy);
+        self.topology
+            .note_tree(&self.neighbors, self.broadcast.tree(), is_busy);
         let mut cx = topology::Context {
             neighbors: &self.neighbors,
             routes: self.routing.routes(),
@@ -446,7 +449,8 @@ impl Mesh {
                 Wanted::TooManyLinks(most) => self.let_links_go(now, most),
                 Wanted::RouteLearnt(peer, link, hops) => {
                     let way = (peer, link, hops);
-                    (self.routing).learn_route(now.mono, &self.neighbors, way, Basis::Hearsay);
+                    self.routing
+                        .learn_route(now.mono, &self.neighbors, way, Basis::Hearsay);
                 }
             }
         }
@@ -521,7 +525,8 @@ impl Mesh {
             } => {
                 let author = message.origin;
                 let way = (author, link, hops);
-                (self.routing).learn_route(now.mono, &self.neighbors, way, Basis::Word);
+                self.routing
+                    .learn_route(now.mono, &self.neighbors, way, Basis::Word);
                 return self.routing.learn_keys(now.mono, author, message.keys);
             }
             Wanted::Penalize(link, penalty) => return self.penalize(now, link, penalty),
@@ -673,7 +678,7 @@ impl Mesh {
     fn close_link(&mut self, now: Now, link: LinkId, reason: Option<Reason>) {
         let goodbye = reason.map(|reason| self.neighbors.goodbye(reason));
         if goodbye.is_some() {
-            (self.broadcast).on_closing(now.mono, &self.neighbors, link);
+            self.broadcast.on_closing(now.mono, &self.neighbors, link);
         }
         self.out.push_back(Output::Close { link, goodbye });
         self.remove_link(now, link);

@@ -170,7 +170,8 @@ impl Passes {
     }
 
     fn find(&self, user_id: &str) -> Result<usize, usize> {
-        (self.removals).binary_search_by(|kept| kept.removal.user_id.as_str().cmp(user_id))
+        self.removals
+            .binary_search_by(|kept| kept.removal.user_id.as_str().cmp(user_id))
     }
 
     /// Whether a removal voids this pass. If so, the neighbours get that removal.
@@ -265,7 +266,7 @@ impl Passes {
             self.removals.remove(at);
         }
         let jwt = jwt.to_owned();
-        (self.removals).insert(
+        self.removals.insert(
             at,
             Kept {
                 removal,

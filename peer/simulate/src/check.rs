@@ -193,7 +193,8 @@ impl Checks {
                 self.asked.extend(pull.ids.iter().map(|id| (side, *id)));
             }
             Packet::Frame(Frame::Summary(summary)) if summary.asks => {
-                (self.asked_short).extend(summary.ids.iter().map(|id| (side, *id)));
+                self.asked_short
+                    .extend(summary.ids.iter().map(|id| (side, *id)));
             }
             Packet::Frame(_) => {}
         }

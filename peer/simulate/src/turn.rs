@@ -187,7 +187,9 @@ impl Turn<'_> {
                     self.node.tracker.refresh(self.node.now())
                 }
                 Output::Cut(data) => {
-                    (self.node.peer).on_pieces(self.node.clocks(), Pieces::new(&data));
+                    self.node
+                        .peer
+                        .on_pieces(self.node.clocks(), Pieces::new(&data));
                 }
                 Output::Answer(call, result) => self.on_answer(call, result.ok()),
                 Output::Broadcast {

@@ -157,7 +157,8 @@ format!("joining {topic} (swarm {identifier}) as {name}{address}{help}")
         }
         author += mark(message);
         let text = text_of(&message.data);
-        (self.console).line(&view::message(message.time_ms, &author, &text))
+        self.console
+            .line(&view::message(message.time_ms, &author, &text))
     }
 
     /// A peer's name followed by a space. Empty unless the output is a terminal, because programs
@@ -175,7 +176,8 @@ format!("joining {topic} (swarm {identifier}) as {name}{address}{help}")
     pub(crate) fn renamed(&self, peer: &PeerId, before: &str) {
         if self.console.is_terminal && !self.json && !self.is_chat() {
             let (address, name) = (short(peer), self.members.name(peer));
-            (self.console).aside(&format!("* {before} {address} is called {name}"));
+            self.console
+                .aside(&format!("* {before} {address} is called {name}"));
         }
     }
 

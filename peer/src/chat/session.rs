@@ -323,7 +323,8 @@ impl Chat {
         }
         self.failed = true;
         let next = self.lines + 1;
-        (self.output).error(&format!("line {next} and all after it not sent: {why}"))
+        self.output
+            .error(&format!("line {next} and all after it not sent: {why}"))
     }
 
     /// Leaves the room once every line is sent and a neighbour has it, and reports the lines that

@@ -139,7 +139,9 @@ impl Screen {
 
     pub(super) fn note(&self, text: &str) {
         let text = visible(text);
-        let _ = (self.bar).suspend(|| writeln!(stdio::stderr(), "{}", wrap::for_stderr(&text)));
+        let _ = self
+            .bar
+            .suspend(|| writeln!(stdio::stderr(), "{}", wrap::for_stderr(&text)));
     }
 
     pub(super) fn skipped(&self, name: &str, reason: &str) {

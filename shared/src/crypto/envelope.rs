@@ -322,7 +322,7 @@ impl<'a> Envelope<'a> {
     /// [`EnvelopeError::BadSignature`].
     pub fn verify_with(&self, recent: &mut RecentKeys) -> Result<(), EnvelopeError> {
         let labelled = [SIGNATURE_LABEL, self.bytes].concat();
-        if (self.keys).verify_with(recent, &labelled, &self.signature) {
+        if self.keys.verify_with(recent, &labelled, &self.signature) {
             Ok(())
         } else {
             Err(EnvelopeError::BadSignature)

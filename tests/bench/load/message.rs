@@ -215,7 +215,9 @@ impl State {
         let template = self.descriptions.offer(id.variant);
         let offer = message.offer.unwrap_or_default();
         let intact = offer.kind == Some(b"offer")
-            && (offer.sdp).is_some_and(|sdp| template.matches(sdp, &self.ids.token(id)));
+            && offer
+                .sdp
+                .is_some_and(|sdp| template.matches(sdp, &self.ids.token(id)));
         intact.then_some(()).ok_or(Fault::DamagedOffer)
     }
 
@@ -261,7 +263,7 @@ impl State {
         let token = self.ids.token(answer_id(id, answerer));
         let answer = message.answer.unwrap_or_default();
         let intact = answer.kind == Some(b"answer")
-            && (answer.sdp).is_some_and(|sdp| template.matches(sdp, &token));
+            && answer.sdp.is_some_and(|sdp| template.matches(sdp, &token));
         intact.then_some(()).ok_or(Fault::DamagedAnswer)
     }
 

@@ -67,8 +67,12 @@ async fn a_reload_moves_connected_peers_and_a_bad_file_changes_nothing() {
     settings.nearby.nearby_networks = Some(files.write("networks.txt", "# None yet"));
     settings.nearby.nearby_database = Some(files.write("asn.mmdb", providers(64497)));
     let servers = nodes(1, Nearby::Only, |own| {
-        (own.nearby.nearby_networks).clone_from(&settings.nearby.nearby_networks);
-        (own.nearby.nearby_database).clone_from(&settings.nearby.nearby_database);
+        own.nearby
+            .nearby_networks
+            .clone_from(&settings.nearby.nearby_networks);
+        own.nearby
+            .nearby_database
+            .clone_from(&settings.nearby.nearby_database);
     })
     .await;
     let (server, reloader) = (&servers[0], servers[0].reloader());

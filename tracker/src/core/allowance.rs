@@ -118,7 +118,7 @@ impl Allowance {
     /// Whether a message of this length may be handled.
     pub(crate) fn permit(&mut self, now_ms: u64, limit: MessageRate, length: usize) -> Permit {
         let now = Duration::from_millis(now_ms);
-        if (self.bucket).charge_if_any(now, limit.into(), price(length)) {
+        if self.bucket.charge_if_any(now, limit.into(), price(length)) {
             return Permit::Granted;
         }
         self.refuse(now_ms, limit, refused_price(length))
@@ -127,7 +127,7 @@ impl Allowance {
     /// Charges the total price of an announce's offers. Returns whether they may be relayed.
     pub(crate) fn may_relay(&mut self, now_ms: u64, limit: MessageRate, offers: f32) -> bool {
         let now = Duration::from_millis(now_ms);
-        (self.offers).charge_if_any(now, limit.offers(), offers)
+        self.offers.charge_if_any(now, limit.offers(), offers)
     }
 
     /// Charges a refusal that costs `messages` tokens, and decides how to respond.

@@ -167,7 +167,9 @@ impl<H> Client<H> {
 
     /// Drops the held announces of a peer for which the client has since sent `stopped`.
     pub(crate) fn forget_held(&mut self, info_hash: InfoHash, peer_id: PeerId) {
-        let forgotten = (self.held).extract_if(.., |held| held.peer == (info_hash, peer_id));
+        let forgotten = self
+            .held
+            .extract_if(.., |held| held.peer == (info_hash, peer_id));
         self.held_bytes -= forgotten.map(|held| held.text.len()).sum::<usize>();
     }
 

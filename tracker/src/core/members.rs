@@ -343,7 +343,8 @@ impl<C: Handle> Swarm<C> {
         if self.receivers() <= MAX_SMALL_SWARM {
             self.index = None;
         }
-        (self.spare).take_if(|spare| spare.iter().all(IndexMap::is_empty));
+        self.spare
+            .take_if(|spare| spare.iter().all(IndexMap::is_empty));
         let spare = self.spare.as_deref_mut().into_iter().flatten();
         for map in spare.chain([&mut self.complete, &mut self.incomplete]) {
             if map.capacity() > 32 && map.len() < map.capacity() / 4 {

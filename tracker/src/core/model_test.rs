@@ -399,7 +399,7 @@ fn run(steps: Vec<Step>, seed: u64) {
             Step::Expire { announce_ms } => {
                 let oldest_ms = now_ms.saturating_sub(announce_ms);
                 let mut visited = 0;
-                let expired = (real.swarms).expire(oldest_ms, |peers| visited += peers);
+                let expired = real.swarms.expire(oldest_ms, |peers| visited += peers);
                 assert_eq!(expired.peers.len(), model.expire(oldest_ms));
                 assert_eq!(visited, model.peers.len());
             }

@@ -93,7 +93,8 @@ impl Quota {
         Self {
             allowance: Rates::of(settings).map(Allowance::new),
             max_sockets,
-            max_per_address: (settings.max_connections_per_address)
+            max_per_address: settings
+                .max_connections_per_address
                 .saturating_mul(LINKS_PER_CLIENT),
             sockets: 0,
             sites: HashMap::new(),

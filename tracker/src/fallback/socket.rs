@@ -130,7 +130,10 @@ impl Socket {
 
     /// The reason to close this socket that a regular check finds, if there is one.
     pub(super) fn fault(&self) -> Option<LinkClosed> {
-        if (self.blocked_since).is_some_and(|since| since.elapsed() >= STALL_TIMEOUT) {
+        if self
+            .blocked_since
+            .is_some_and(|since| since.elapsed() >= STALL_TIMEOUT)
+        {
             Some(LinkClosed::Slow)
         } else {
             (!(self.ticket.is_allowed)()).then_some(LinkClosed::Access)

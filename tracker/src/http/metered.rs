@@ -57,7 +57,8 @@ impl HttpBody for Metered {
         if let Some(Ok(frame)) = &frame
             && let Some(data) = frame.data_ref()
         {
-            (self.visitor).count(&self.state, Counter::HttpBytes, data.len());
+            self.visitor
+                .count(&self.state, Counter::HttpBytes, data.len());
         }
         Poll::Ready(frame)
     }

@@ -74,7 +74,9 @@ impl Visitor {
 
     /// Counts an open connection of this client until the result is dropped.
     pub(super) fn visit(&self, state: &TrackerState) -> Visit {
-        let mut visit = (state.usage).visit(self.address, &self.origin, state.clock.now_ms());
+        let mut visit = state
+            .usage
+            .visit(self.address, &self.origin, state.clock.now_ms());
         visit.is_cross_origin = self.is_cross_origin;
         visit
     }
@@ -82,7 +84,9 @@ impl Visitor {
     /// Adds to this client's entries in the admin lists.
     pub(super) fn count(&self, state: &TrackerState, counter: Counter, amount: usize) {
         let client = (self.address, Some(self.origin.as_str()));
-        (state.usage).add(client, counter, amount as u64, state.clock.now_ms());
+        state
+            .usage
+            .add(client, counter, amount as u64, state.clock.now_ms());
     }
 
     /// Reports a refusal to the operator, if the response was marked by [`refusing`].

@@ -82,7 +82,9 @@ impl<S> Progress<S> {
         written: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         let patience = self.patience;
-        let writing = (self.writing).get_or_insert_with(|| Writing::new(Instant::now()));
+        let writing = self
+            .writing
+            .get_or_insert_with(|| Writing::new(Instant::now()));
         match written {
             Poll::Ready(Ok(count)) => {
                 writing.moved = Instant::now();

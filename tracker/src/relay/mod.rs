@@ -111,7 +111,9 @@ impl Relay {
             handle.spawn(driver::read_clients(Arc::clone(&relay.hub), udp));
         }
         handle.spawn(driver::sweep(Arc::clone(&relay.hub)));
-        (metrics.allocations_limit).set(settings.turn_max_allocations as i64);
+        metrics
+            .allocations_limit
+            .set(settings.turn_max_allocations as i64);
         metrics.rate_limit.set(settings.turn_max_rate as i64);
         Ok(relay)
     }

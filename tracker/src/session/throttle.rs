@@ -29,7 +29,9 @@ impl Throttle {
     pub(crate) fn permit(&mut self, connection: &Connection, now_ms: u64, length: usize) -> Permit {
         let permit = self.allowance.permit(now_ms, self.rate, length);
         if permit == Permit::Granted && !connection.address_may_send(now_ms, price(length)) {
-            return (self.allowance).refuse(now_ms, self.rate, refused_price(length));
+            return self
+                .allowance
+                .refuse(now_ms, self.rate, refused_price(length));
         }
         permit
     }

@@ -29,7 +29,9 @@ impl Networks {
 
     pub(crate) fn contains(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
-        let before = (self.networks).partition_point(|network| network.network() <= address);
+        let before = self
+            .networks
+            .partition_point(|network| network.network() <= address);
         let last = self.networks[..before].last();
         last.is_some_and(|network| network.contains(&address))
     }

@@ -474,7 +474,8 @@ impl Store {
     async fn totals(&self) -> Result<Totals, Failure> {
         let mut question = std::pin::pin!(self.ask(self.database.totals()));
         let prompt = timeout(SLOW_CHECK_THRESHOLD, &mut question).await;
-        (self.is_answering).store(matches!(prompt, Ok(Ok(_))), Ordering::Relaxed);
+        self.is_answering
+            .store(matches!(prompt, Ok(Ok(_))), Ordering::Relaxed);
         match prompt {
             Ok(totals) => totals,
             Err(_) => question.await,

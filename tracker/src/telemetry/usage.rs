@@ -124,7 +124,8 @@ impl<K: Hash + Eq + Clone> Table<K> {
         self.entries
             .retain(|_, entry| connections(entry) > 0 || entry.used_ms.load(Relaxed) >= oldest_ms);
         // A clean-up visits every entry, so a larger table is cleaned up less often.
-        (self.room).store(MAX_IDLE_ENTRIES.max(self.entries.len() / 4), Relaxed);
+        self.room
+            .store(MAX_IDLE_ENTRIES.max(self.entries.len() / 4), Relaxed);
     }
 
     fn list(&self) -> Vec<(K, Counts)> {

@@ -204,7 +204,8 @@ impl Authors {
         context: Context,
         neighbors: usize,
     ) -> bool {
-        (self.strangers).charge(now, message.link, context.up_since, neighbors)
+        self.strangers
+            .charge(now, message.link, context.up_since, neighbors)
     }
 }
 

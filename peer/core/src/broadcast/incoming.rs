@@ -103,11 +103,13 @@ impl Broadcast {
         // A manifest whose download cannot start is not marked as seen, so that we can accept it
         // later.
         if message.kind == Kind::Manifest {
-            match (self.large).start(now, link, hops, &message, &mut self.out) {
+            match self.large.start(now, link, hops, &message, &mut self.out) {
                 Started::Yes => {}
                 Started::Later => {
                     let out = &mut self.out;
-                    return (self.order).on_accepted(clocks, neighbors, &message, is_pushed, out);
+                    return self
+                        .order
+                        .on_accepted(clocks, neighbors, &message, is_pushed, out);
                 }
                 Started::No => {
                     return self.on_refused(clocks, neighbors, &headline, Refusal::NoRoom);
@@ -125,7 +127,8 @@ impl Broadcast {
             let is_far = neighbors.link_to(message.origin).is_none();
             self.traffic.note(now, is_far);
         }
-        (self.order).on_accepted(clocks, neighbors, &message, is_pushed, &mut self.out);
+        self.order
+            .on_accepted(clocks, neighbors, &message, is_pushed, &mut self.out);
         let is_overdue = self.missing.is_overdue(&message.id);
         let announced = self.missing.remove(&message.id);
         if late {
@@ -275,7 +278,7 @@ impl Broadcast {
             Refusal::Repeated => None,
             Refusal::OtherTime | Refusal::Stranger | Refusal::NoRoom => {
                 let neighbors = neighbors.up_links().count();
-                (self.authors)
+                self.authors
                     .charge(now.mono, message, context, neighbors)
                     .then_some(Penalty::OverRate)
             }

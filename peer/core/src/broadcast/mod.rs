@@ -284,7 +284,7 @@ impl Broadcast {
                 }
             }
             Input::ChunkRequest(link, request) => {
-                let served = (self.large).on_request(now, link, &request, &mut self.out);
+                let served = self.large.on_request(now, link, &request, &mut self.out);
                 add(&mut self.counters.forwarded, served.forwarded);
                 add(&mut self.counters.rejected, served.rejected);
                 if request.indices.is_empty()
@@ -352,7 +352,7 @@ impl Broadcast {
                     self.time_in_flight(now, neighbors),
                 );
                 let (cache, out) = (&mut self.cache, &mut self.out);
-                (self.digests).on_timeout(clocks, neighbors, cache, load, out);
+                self.digests.on_timeout(clocks, neighbors, cache, load, out);
             }
             Input::LargeTimeout => {
                 self.large.on_timeout(now, neighbors, &mut self.out);

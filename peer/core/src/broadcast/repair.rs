@@ -59,7 +59,7 @@ impl Broadcast {
         link: LinkId,
         heir: Option<LinkId>,
     ) {
-        (self.tree).remove_link(now, neighbors, link, heir.is_some());
+        self.tree.remove_link(now, neighbors, link, heir.is_some());
         self.on_tree_change(now, neighbors, None);
     }
 
@@ -174,7 +174,7 @@ impl Broadcast {
             link,
             self.timeouts(now, neighbors, link, self.missing.len()),
         );
-        let refused = (self.missing).add(now, from, ids, may_come, &mut self.out);
+        let refused = self.missing.add(now, from, ids, may_come, &mut self.out);
         add(&mut self.counters.rejected, refused);
         // Our parent announces only what it will not push, such as the messages from before it
         // became our parent. So we stop waiting for the timeout that started when another neighbour
@@ -257,7 +257,7 @@ impl Broadcast {
             let is_eager = tree.has(link) || grafts.has(link);
             is_eager || has_lost || moved == Some(link)
         };
-        (self.announcements).send(now, is_urgent, &mut self.out);
+        self.announcements.send(now, is_urgent, &mut self.out);
         self.missing.hurry(now, is_urgent);
         let news = news.filter(|(links, _)| !links.is_empty());
         self.out.extend(news.map(|(links, place)| Output::Send {
@@ -286,7 +286,7 @@ impl Broadcast {
         if let Some(due) = timers.min().filter(|due| *due <= now) {
             self.traffic.note_timer(now, due, self.missing.len());
         }
-        (self.announcements).send(now, |_| false, &mut self.out);
+        self.announcements.send(now, |_| false, &mut self.out);
         let (mut missing, mut out) = (std::mem::take(&mut self.missing), Vec::new());
         let count = missing.len();
         let timeouts = |link| self.timeouts(now, neighbors, link, count);

@@ -180,7 +180,7 @@ impl Strangers {
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
-        (self.links).retain(|_, record| {
+        self.links.retain(|_, record| {
             !record.refused_pulls.is_empty()
                 || !record.refused.is_full(now, REFUSAL_RATE)
                 || !record.near.is_full(now, NEAR_STRANGER_RATE)
@@ -300,7 +300,8 @@ impl Strangers {
     }
 
     fn record(&mut self, link: LinkId, up_since: Mono) -> Option<&mut LinkRecord> {
-        (self.links).get_or_insert_with(link, || LinkRecord::new(up_since))
+        self.links
+            .get_or_insert_with(link, || LinkRecord::new(up_since))
     }
 
     /// Remembers a refused message, so that it counts as backing if another neighbour sends it too.

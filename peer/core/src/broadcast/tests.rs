@@ -149,7 +149,9 @@ fn only_the_tree_of_a_quiet_room_does_without_early_probes() {
             let message = member.message(1, 1, sequence);
             member.handle(arrival(member.links[0], &message));
         }
-        let probes = (member.broadcast).warrants_early_probe(member.now, &member.template);
+        let probes = member
+            .broadcast
+            .warrants_early_probe(member.now, &member.template);
         assert_eq!(probes, expected, "{members} members, {rate} a second");
     }
 }

@@ -81,7 +81,9 @@ impl Traffic {
         self.sampled = self.sampled.saturating_add(1).min(FAR_SHARE_SAMPLE);
         self.far_share += (f32::from(is_far) - self.far_share) / f32::from(self.sampled);
         self.last_broadcast = now;
-        let members = (self.room_size).clamp(*COUNTED_MEMBERS.start(), *COUNTED_MEMBERS.end());
+        let members = self
+            .room_size
+            .clamp(*COUNTED_MEMBERS.start(), *COUNTED_MEMBERS.end());
         if self.rate * members as f32 >= FLOOD_BUDGET {
             self.uses_tree_until = now + HOLD_TIME;
         }

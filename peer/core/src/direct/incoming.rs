@@ -68,7 +68,8 @@ impl Incoming {
             hops,
             proof,
         };
-        (self.acks).push(now.mono, Ack::Sealed(opened), sealed.body.len(), unread);
+        self.acks
+            .push(now.mono, Ack::Sealed(opened), sealed.body.len(), unread);
     }
 
     pub(super) fn on_direct(
@@ -108,7 +109,10 @@ impl Incoming {
             ..
         } = *arrived;
         let age = Duration::from_millis(now.wall_ms.saturating_sub(arrived.time_ms));
-        match (self.replays).look_up(now.mono, run, sequence, age.min(most_age)) {
+        match self
+            .replays
+            .look_up(now.mono, run, sequence, age.min(most_age))
+        {
             Known::New => {}
             // A duplicate is acknowledged again, because the first acknowledgement may have been
             // lost.
@@ -137,7 +141,8 @@ impl Incoming {
                 let numbers = first..first.saturating_add(part.count.into());
                 let whole = message.map(|message| (numbers, message));
                 *next = arrived.oldest.max(*next);
-                (self.order).on_part(now.mono, (run, sequence), whole, next, out);
+                self.order
+                    .on_part(now.mono, (run, sequence), whole, next, out);
             }
             None => out.extend(message.map(Output::Deliver)),
         }

@@ -152,12 +152,14 @@ impl Directs {
     /// direct messages that the application has not read yet.
     pub(crate) fn on_sealed(&mut self, now: Now, sealed: &Sealed, hops: u8, unread: usize) {
         let (sealer, out) = (&self.sealer, &mut self.out);
-        (self.incoming).on_sealed(now, sealer, (sealed, hops), unread, out);
+        self.incoming
+            .on_sealed(now, sealer, (sealed, hops), unread, out);
     }
 
     /// Handles the acknowledgement of a sealed message.
     pub(crate) fn on_proof(&mut self, now: Mono, id: MessageId, proof: [u8; 16], hops: u8) {
-        (self.outgoing).on_proof(now, id, (proof, hops), &mut self.out);
+        self.outgoing
+            .on_proof(now, id, (proof, hops), &mut self.out);
     }
 
     /// Handles a sealed message that was not acknowledged in time. `reachable` says whether the
@@ -195,7 +197,8 @@ impl Directs {
         let is_paused = |from| outlet(from, 0).is_some_and(|outlet| outlet.is_paused);
         self.incoming.wait_for(now.mono, is_paused);
         self.incoming.advance(now.mono, unread, &mut self.out);
-        (self.outgoing).advance(now, &mut self.sealer, outlet, &mut self.out);
+        self.outgoing
+            .advance(now, &mut self.sealer, outlet, &mut self.out);
     }
 
     /// Prepares for leaving the room: delivers and acknowledges what was held back, and fails our

@@ -204,7 +204,9 @@ fn a_large_message_holds_up_its_own_stream_only() {
             (9, vec![3]),
             (0, vec![4]),
         ] {
-            let sent = (alice.directs).send_items(Mono::ZERO, bob.address(), stream, data.into());
+            let sent = alice
+                .directs
+                .send_items(Mono::ZERO, bob.address(), stream, data.into());
             sent.unwrap();
         }
         let first = alice.turn();
@@ -223,7 +225,11 @@ fn a_large_message_holds_up_its_own_stream_only() {
 #[test]
 fn the_queue_is_limited_in_bytes_and_shared_data_counts_once() {
     let (mut alice, bob) = pair(Path::Route);
-    let mut send = |data| (alice.directs).send(Mono::ZERO, bob.address(), Content::Binary, data);
+    let mut send = |data| {
+        alice
+            .directs
+            .send(Mono::ZERO, bob.address(), Content::Binary, data)
+    };
     let shared: Arc<[u8]> = vec![0; MAX_MESSAGE].into();
     assert!((0..1000).all(|_| send(Arc::clone(&shared)).is_ok()));
     let accepted = (0..).take_while(|_| send(vec![0; 1 << 20].into()).is_ok());

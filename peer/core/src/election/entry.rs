@@ -183,11 +183,15 @@ impl Election {
         if count.others.is_some() {
             let took = now.saturating_sub(*state.began.get_or_insert(now));
             if count.is_complete {
-                (state.comparable_at).get_or_insert(now + took * SLOW_TRACKER_FACTOR);
+                state
+                    .comparable_at
+                    .get_or_insert(now + took * SLOW_TRACKER_FACTOR);
             }
         }
         let is_early = !self.has_been_in
-            && (state.comparable_at).is_some_and(|at| !self.timer.has_passed(now, at));
+            && state
+                .comparable_at
+                .is_some_and(|at| !self.timer.has_passed(now, at));
         let met = facts.v1_neighbors.saturating_add(facts.listed);
         if state.has_ended || is_early || count.others.is_none_or(|others| others > met) {
             return false;

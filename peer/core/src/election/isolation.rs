@@ -110,7 +110,8 @@ impl Election {
     /// Whether this member has had no link for a while, so that a tracker's store of persisted
     /// documents is its only source of data.
     pub(crate) fn is_stranded(&self, now: Mono) -> bool {
-        (self.isolation.unlinked_since)
+        self.isolation
+            .unlinked_since
             .is_some_and(|since| now >= since.max(self.round_began) + deadlines::STEP_DOWN)
     }
 
@@ -192,7 +193,8 @@ impl Election {
             return Some(Action::ForgetMembers);
         }
         // Set the timer, so that the application learns when `is_stranded` changes.
-        (self.timer).has_passed(now, unlinked.max(self.round_began) + deadlines::STEP_DOWN);
+        self.timer
+            .has_passed(now, unlinked.max(self.round_began) + deadlines::STEP_DOWN);
         let uncounted = since(&mut state.uncounted_since, now, others.is_none());
         // A member that is in stays in, unless it has had no count for too long.
         let (Stage::Waiting(wait), false) = (&mut self.stage, is_in) else {
@@ -206,7 +208,9 @@ impl Election {
         let (end, is_confirming) = (now + deadlines::RESYNC + relinking, false);
         *wait = wait.or_else(|| others.map(|_| LinkWait { end, is_confirming }));
         let wait = wait.as_mut()?;
-        let end = (state.silent_room).map_or(wait.end, |(since, _)| since + deadlines::REFUTE);
+        let end = state
+            .silent_room
+            .map_or(wait.end, |(since, _)| since + deadlines::REFUTE);
         let was_confirming = std::mem::replace(&mut wait.is_confirming, now >= end);
         match self.timer.has_passed(now, end) {
             true if was_confirming => {

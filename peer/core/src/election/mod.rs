@@ -210,7 +210,8 @@ impl Election {
         let is_reading = self.awaits_stores(now, self.reading_since.is_some());
         if let Stage::Current { serves_at } = &mut self.stage {
             if has_listened {
-                (self.timer).has_passed(now, *serves_at.get_or_insert(now + SERVING_DELAY));
+                self.timer
+                    .has_passed(now, *serves_at.get_or_insert(now + SERVING_DELAY));
             }
         } else if !is_reading && is_compared == Some(true) {
             // Request another turn at once, to check whether the application's listeners have run.

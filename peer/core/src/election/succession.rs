@@ -131,8 +131,11 @@ impl Election {
         let may_take_over = facts.is_compared != Some(false) && !self.may_be_offline(facts);
         let state = &mut self.succession;
         let has_stepped_down = matches!(state.resignation, Some((Step::HandingOver, _)));
-        let own = (facts.rank).filter(|_| facts.is_candidate && !has_stepped_down);
-        (state.awaits_ranks_until)
+        let own = facts
+            .rank
+            .filter(|_| facts.is_candidate && !has_stepped_down);
+        state
+            .awaits_ranks_until
             .take_if(|end| !facts.is_any_writer_out || self.timer.has_passed(now, *end));
         let was_taking_over = std::mem::take(&mut state.is_taking_over);
         // `Some` is another candidate that ranks before us, and `None` means that there is none.

@@ -103,7 +103,8 @@ impl Absences {
     /// The interval that a new neighbour has to be told, if any. A page that is visible again says
     /// so too, because the neighbour may have lost that news with an earlier link.
     pub(crate) fn interval_for_new_link(&self) -> Option<Duration> {
-        (self.was_hidden).then(|| self.own_interval().unwrap_or_default())
+        self.was_hidden
+            .then(|| self.own_interval().unwrap_or_default())
     }
 
     /// The longest time between two of our frames, if our page is hidden.
@@ -132,7 +133,7 @@ impl Absences {
             hidden.heard_at = hidden.heard_at.max(heard_at(*neighbor).unwrap_or_default());
             hidden.hinted_at.take_if(|at| *at < hidden.heard_at);
         }
-        (self.hidden).retain(|neighbor, hidden| {
+        self.hidden.retain(|neighbor, hidden| {
             now < hidden.silent_since() + AWAY || heard_at(*neighbor).is_some()
         });
     }

@@ -88,7 +88,9 @@ impl Life {
     pub(crate) fn renewed(&self, has_same_rank: bool) -> Self {
         Self {
             hinted_at: self.hinted_at,
-            host_timeout: (self.host_timeout).filter(|timeout| timeout.is_own && has_same_rank),
+            host_timeout: self
+                .host_timeout
+                .filter(|timeout| timeout.is_own && has_same_rank),
             ..Self::NEW
         }
     }

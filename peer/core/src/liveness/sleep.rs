@@ -84,7 +84,9 @@ impl SleepDetector {
     /// Records when the next turn is expected, and how late it may be.
     pub(crate) fn on_turn_end(&mut self, now: Now, turn_end: TurnEnd) {
         self.last_turn = Some(now);
-        self.heartbeat = (turn_end.has_documents).then(|| now.mono + HEARTBEAT_INTERVAL);
+        self.heartbeat = turn_end
+            .has_documents
+            .then(|| now.mono + HEARTBEAT_INTERVAL);
         self.pulse = (turn_end.is_host && turn_end.has_company).then(|| now.mono + PULSE_INTERVAL);
         self.overload_slack = turn_end.stretch.oversleeping();
         // The host gets no slack, because members without overload replace it after the usual time.
@@ -125,7 +127,8 @@ impl SleepDetector {
 
     /// If the wall clock passes this time before the next turn, the peer has slept.
     pub(crate) fn awake_until_ms(&self) -> u64 {
-        (self.due).map_or(u64::MAX, |due| after(due, self.tolerance).wall_ms)
+        self.due
+            .map_or(u64::MAX, |due| after(due, self.tolerance).wall_ms)
     }
 
     /// If the wall clock passes this time before the next turn, a host may have been replaced.

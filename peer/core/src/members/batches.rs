@@ -53,7 +53,7 @@ impl Batches {
             true => MIN_BATCH_INTERVAL,
             false => DELAY_PER_RECENT_RECORD.saturating_mul(members.min(self.recent_records)),
         };
-        (self.last).map_or(Mono::ZERO, |last| {
+        self.last.map_or(Mono::ZERO, |last| {
             last + interval.clamp(MIN_BATCH_INTERVAL, MAX_BATCH_INTERVAL)
         })
     }

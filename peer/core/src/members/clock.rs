@@ -89,7 +89,8 @@ impl Clock {
     /// The real time at which the clock will show `own`, if it keeps its current speed.
     pub(super) fn real_time_of(&self, own: Mono) -> Mono {
         let left = own.saturating_sub(self.own);
-        (self.real).saturating_add(left.saturating_mul(self.slowdown()))
+        self.real
+            .saturating_add(left.saturating_mul(self.slowdown()))
     }
 }
 

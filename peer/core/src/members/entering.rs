@@ -122,7 +122,8 @@ impl Members {
         let now = self.clock.read(now);
         let is_neighbor = |peer| self.links.values().any(|link| link.peer == peer);
         self.has_forgotten |= self.list.digest.count > 0;
-        (self.list).sweep(now, Some(Mono::MAX), is_neighbor, &mut self.out);
+        self.list
+            .sweep(now, Some(Mono::MAX), is_neighbor, &mut self.out);
     }
 
     /// Requests the list from one neighbour after another, and returns how much of it we have.

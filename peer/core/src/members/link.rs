@@ -177,7 +177,7 @@ impl Link {
     /// the record or is about to get it.
     pub(super) fn unqueue_up_to(&mut self, record: &Record) {
         let (address, incarnation) = (record.address(), record.incarnation());
-        (self.records)
+        self.records
             .retain(|queued| queued.address() != address || queued.incarnation() > incarnation);
     }
 

@@ -63,7 +63,8 @@ pub(super) struct List {
 
 impl List {
     fn find(&self, address: PeerId) -> Result<usize, usize> {
-        (self.entries).binary_search_by_key(&address, |entry| entry.record.address())
+        self.entries
+            .binary_search_by_key(&address, |entry| entry.record.address())
     }
 
     pub(super) fn get(&self, address: PeerId) -> Option<&Entry> {
@@ -273,7 +274,7 @@ impl List {
     /// Returns whether there were any.
     pub(super) fn forget_lost(&mut self) -> bool {
         let count = self.entries.len();
-        (self.entries)
+        self.entries
             .retain(|entry| entry.is_listed() || entry.record.has_left() || entry.life.is_hinted());
         self.entries.len() < count
     }

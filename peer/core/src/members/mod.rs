@@ -575,7 +575,9 @@ impl Members {
     /// because hardly anybody answers a roll call.
     pub(crate) fn unreachable_count(&self) -> usize {
         let listed = self.digest().count as usize;
-        let silent = (self.minority).map_or(0, |answered| listed.saturating_sub(answered));
+        let silent = self
+            .minority
+            .map_or(0, |answered| listed.saturating_sub(answered));
         silent.max(self.suspect_count())
     }
 
@@ -618,7 +620,8 @@ impl Members {
     /// room size in `stretch`. Call it before [`advance`](Self::advance).
     pub(crate) fn set_pace(&mut self, round_trip: Duration, stretch: Stretch) {
         self.stretch = stretch;
-        (self.clock).set_speed(round_trip, stretch.round_trip(), self.list.digest.count);
+        self.clock
+            .set_speed(round_trip, stretch.round_trip(), self.list.digest.count);
     }
 
     /// Adds and removes links to match `neighbors`, and reports each neighbour whose last link
@@ -641,7 +644,8 @@ impl Members {
         for peer in broken {
             if let Some(incarnation) = self.get(peer).map(|record| record.incarnation()) {
                 self.report(now, None, peer, incarnation);
-                (self.out).extend((!self.has_crashed(peer)).then_some(Output::LinkBroken));
+                self.out
+                    .extend((!self.has_crashed(peer)).then_some(Output::LinkBroken));
             }
         }
     }

@@ -58,9 +58,10 @@ impl RollCall {
     pub(super) fn deadline(&self) -> Option<Mono> {
         match self.last_call {
             Some(last_call) if self.is_running => {
-                (self.interim_count_at).or(Some(last_call + ANSWER_TIMEOUT))
+                self.interim_count_at.or(Some(last_call + ANSWER_TIMEOUT))
             }
-            last_call => (self.is_requested)
+            last_call => self
+                .is_requested
                 .then(|| last_call.map_or(Mono::ZERO, |last_call| last_call + MIN_CALL_INTERVAL)),
         }
     }
@@ -124,7 +125,9 @@ impl RollCall {
         self.is_running = false;
         // A device that was asleep may have lost the answers with its links, so we repeat the call.
         // A timer that fires this late is a sign of a sleep too.
-        let has_slept = (self.woke_at).is_some_and(|at| last_call < at + BUFFERED_CALL_WINDOW);
+        let has_slept = self
+            .woke_at
+            .is_some_and(|at| last_call < at + BUFFERED_CALL_WINDOW);
         let is_late = has_slept || now > last_call + MIN_CALL_INTERVAL;
         self.is_requested |= is_late;
         cutoff.filter(|_| !is_late)

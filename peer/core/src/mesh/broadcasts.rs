@@ -85,7 +85,8 @@ impl Mesh {
     pub(crate) fn set_unreliable(&mut self, now: Now, members: Vec<PeerId>) -> bool {
         let has_changed = self.broadcast.handover.unreliable() != members;
         if has_changed {
-            (self.broadcast).set_unreliable(now.mono, &self.neighbors, members);
+            self.broadcast
+                .set_unreliable(now.mono, &self.neighbors, members);
             self.route_broadcasts(now);
             self.due = self.deadline();
         }
@@ -120,7 +121,8 @@ impl Mesh {
     /// We also hand over the recent broadcasts of the authors for which `has_left` holds, because
     /// we may have their only copy.
     pub(crate) fn ask_before_leaving(&mut self, now: Now, has_left: &dyn Fn(PeerId) -> bool) {
-        (self.broadcast).ask_before_leaving(now, &self.neighbors, has_left);
+        self.broadcast
+            .ask_before_leaving(now, &self.neighbors, has_left);
         self.route_broadcasts(now);
         self.due = self.deadline();
     }

@@ -25,7 +25,8 @@ impl Mesh {
             delivered: broadcast.delivered,
             forwarded: broadcast.forwarded.saturating_add(self.routing.forwarded()),
             duplicates: broadcast.duplicates,
-            rejected: (self.rejected)
+            rejected: self
+                .rejected
                 .saturating_add(self.topology.rejected())
                 .saturating_add(broadcast.rejected)
                 .saturating_add(self.routing.rejected()),

@@ -84,8 +84,9 @@ impl Neighbors {
 
     /// Counts a PONG if it belongs to the running survey.
     pub(super) fn note_answer(&mut self, now: Mono, token: u64) {
-        let Some(mut survey) =
-            (self.survey).filter(|survey| survey.is_running && survey.token() == token)
+        let Some(mut survey) = self
+            .survey
+            .filter(|survey| survey.is_running && survey.token() == token)
         else {
             return;
         };

@@ -74,7 +74,9 @@ impl Peer {
 
     pub(super) fn on_hidden(&mut self, from: PeerId, frame: Hidden) {
         let interval = Duration::from_millis(frame.interval_ms);
-        (self.liveness.absences).on_hidden(self.now.mono, from, interval);
+        self.liveness
+            .absences
+            .on_hidden(self.now.mono, from, interval);
     }
 
     /// Handles a neighbour's excuse, unless it is for another incarnation than the one that we
@@ -99,7 +101,7 @@ impl Peer {
 
     /// Excuses a member that has been reported, if it is a neighbour whose page is hidden.
     pub(super) fn excuse_if_hidden(&mut self, member: PeerId) {
-        let patience = (self.liveness.absences).patience_with(self.now.mono, member);
+        let patience = self.liveness.absences.patience_with(self.now.mono, member);
         if let Some((incarnation, patience)) = self.incarnation_of(member).zip(patience) {
             self.excuse(None, Away::new(member, incarnation, ms(patience).max(1)));
         }
@@ -121,7 +123,11 @@ impl Peer {
         let Some(incarnation) = self.incarnation_of(member) else {
             return false;
         };
-        if (self.liveness.absences).ignores_hint(self.now.mono, member, incarnation) {
+        if self
+            .liveness
+            .absences
+            .ignores_hint(self.now.mono, member, incarnation)
+        {
             // The answer to this PING, or its absence, shows whether the page was frozen when its
             // socket to the tracker closed.
             self.mesh.ping_member(self.now, member);

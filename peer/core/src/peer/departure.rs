@@ -81,7 +81,8 @@ impl Peer {
             self.on_members_output(output, around);
         }
         let members = &self.members;
-        (self.mesh).ask_before_leaving(now, &|author| members.get(author).is_none());
+        self.mesh
+            .ask_before_leaving(now, &|author| members.get(author).is_none());
     }
 
     pub(super) fn on_member_goodbye(&mut self, member: PeerId) {
@@ -118,7 +119,8 @@ impl Peer {
         let is_due = due.is_some_and(|due| due <= now);
         // If there is no count, the answer to our last request is still on its way.
         if is_in_doubt && is_due && self.room.election.count.others.is_some() {
-            (self.out).push_back(Output::AskTrackers { reconnects: false });
+            self.out
+                .push_back(Output::AskTrackers { reconnects: false });
         }
         let next = due.filter(|_| !is_due).unwrap_or(now + RECOUNT_INTERVAL);
         self.departure.recount_at = is_in_doubt.then_some(next);

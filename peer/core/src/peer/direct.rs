@@ -69,7 +69,9 @@ impl Peer {
         self.set_time(now);
         let added = match to.is_some_and(|member| self.is_gone(member)) {
             true => Err(Failure::Left),
-            false => (self.requests).add((to, id), &message, now.mono + timeout, call),
+            false => self
+                .requests
+                .add((to, id), &message, now.mono + timeout, call),
         };
         match (added, to) {
             (Ok(()), Some(to)) => self.send_request(to, id, message),
@@ -153,7 +155,8 @@ impl Peer {
                 }
             }
             (Waiter::Request(id), Err(failure)) => {
-                (self.requests).finish(id, Err(failure.clone()), &mut self.out);
+                self.requests
+                    .finish(id, Err(failure.clone()), &mut self.out);
             }
             (Waiter::Request(id), Ok(Outcome::Unreachable)) => {
                 let has_left = |to| self.members.is_gone(to);

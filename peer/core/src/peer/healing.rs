@@ -96,7 +96,8 @@ impl Peer {
                 .suspects_link(linked_at, heard_at, is_answer)
             || self.mesh.is_unresponsive(now, link)
         {
-            (self.out).push_back(Output::Close(link, None, CloseReason::Abandoned));
+            self.out
+                .push_back(Output::Close(link, None, CloseReason::Abandoned));
             self.tell_mesh(Input::LinkClosed(link));
             self.members.report_member(now, member);
             self.on_returning(member);
@@ -116,7 +117,9 @@ impl Peer {
     /// before.
     pub(super) fn on_tracker_lost(&mut self) {
         let has_rank_to_lose = self.members.is_in() && self.members.digest().count > 1;
-        (self.liveness.watch).on_tracker_lost(self.now.mono, has_rank_to_lose);
+        self.liveness
+            .watch
+            .on_tracker_lost(self.now.mono, has_rank_to_lose);
         self.search.on_tracker_lost();
         self.members.void_all_hints();
         self.check_removal();

@@ -78,7 +78,9 @@ impl Peer {
     /// The time from which our lease as the host runs.
     pub(super) fn lease_renewed_at(&self) -> Mono {
         let heard_at = self.mesh.last_heard_from_member().unwrap_or_default();
-        (self.liveness.watch).lease_renewed_at(self.mesh.answered_at(), heard_at)
+        self.liveness
+            .watch
+            .lease_renewed_at(self.mesh.answered_at(), heard_at)
     }
 
     pub(super) fn advance_heartbeats(&mut self) {
@@ -104,8 +106,10 @@ impl Peer {
     /// Starts to watch the host if it has been silent for too long. Until then, it returns when
     /// that will be. Returns `None` unless the host is a neighbour with a timeout.
     fn watch_host(&mut self) -> Option<Mono> {
-        let (host, timeout) =
-            (self.heartbeats.source).filter(|source| self.host() == Some(source.0))?;
+        let (host, timeout) = self
+            .heartbeats
+            .source
+            .filter(|source| self.host() == Some(source.0))?;
         let (_, heard_at) =
             (self.mesh.last_heard_from(host)).filter(|_| self.members.has_host_timeout(host))?;
         // A reported member is removed after `REFUTE` at the latest, so the part of the timeout that

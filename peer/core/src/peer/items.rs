@@ -88,7 +88,10 @@ impl Peer {
                 return self.deliver_items(origin, body);
             }
             let is_gone = !is_unproven && self.members.is_gone(origin.from);
-            if (self.early).hold(self.now.mono, origin, body.as_bytes(), is_gone) {
+            if self
+                .early
+                .hold(self.now.mono, origin, body.as_bytes(), is_gone)
+            {
                 return;
             }
             if is_unproven {

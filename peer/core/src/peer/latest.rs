@@ -77,7 +77,8 @@ impl Peer {
                     (call, Answer::Receipt(Outcome::Delivered { hops: 1, rtt }))
                 }
             };
-            (self.out).extend([Output::Sent, Output::Answer(call, Ok(answer))]);
+            self.out
+                .extend([Output::Sent, Output::Answer(call, Ok(answer))]);
         }
     }
 
@@ -98,9 +99,13 @@ impl Peer {
                 return;
             }
             let (lane, data) = (Lane(stream), (Content::Binary, item));
-            return (self.sender).broadcast(self.now.mono, data, lane, Some(key), calls);
+            return self
+                .sender
+                .broadcast(self.now.mono, data, lane, Some(key), calls);
         };
-        let next = (self.callers).add_latest((to, stream, key), Encoded { stream, item }, calls);
+        let next = self
+            .callers
+            .add_latest((to, stream, key), Encoded { stream, item }, calls);
         if let Some((message, waiter)) = next {
             self.send_item(to, message, waiter);
         }

@@ -196,7 +196,8 @@ impl Peer {
         let is_held = |link: &mut LinkId| {
             let pace = self.mesh.pace(self.now.mono, *link, message);
             pace.is_some_and(|pace| {
-                (self.pacer).hold(self.now.mono, *link, Hold::Pace(pace), around)
+                self.pacer
+                    .hold(self.now.mono, *link, Hold::Pace(pace), around)
             })
         };
         let held: Vec<_> = links.extract_if(.., is_held).collect();

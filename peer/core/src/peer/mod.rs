@@ -500,7 +500,8 @@ impl Peer {
             (_, latest) => latest,
         };
         let lane = stream.map_or(Lane::PLAIN, Lane);
-        (self.sender).broadcast(now.mono, data, lane, latest, vec![call]);
+        self.sender
+            .broadcast(now.mono, data, lane, latest, vec![call]);
         // Items wait for the end of the turn, so that several can share one signed envelope.
         self.is_sending |= stream.is_none();
     }
@@ -531,7 +532,10 @@ impl Peer {
     /// Signs and broadcasts a message of the protocol itself, such as the lookup of a member. It
     /// bypasses the application's queue.
     pub fn publish(&mut self, now: Now, kind: Kind, payload: &[u8]) {
-        if let Some(signed) = (self.signer).sign(now.wall_ms, kind, Content::Binary, payload) {
+        if let Some(signed) = self
+            .signer
+            .sign(now.wall_ms, kind, Content::Binary, payload)
+        {
             let (message, chunks) = (Arc::new(signed), Vec::new());
             self.handle(now, Input::Publish { message, chunks });
         }
@@ -605,8 +609,10 @@ impl Peer {
                         .map_or(Duration::ZERO, |lateness| lateness.longest(self.now.mono)),
                 };
                 self.mesh.set_room_size(self.stretch.room_size());
-                (self.members).set_pace(round_trip.unwrap_or_default(), self.stretch);
-                (self.members).advance(self.now.mono, &self.mesh.member_neighbors());
+                self.members
+                    .set_pace(round_trip.unwrap_or_default(), self.stretch);
+                self.members
+                    .advance(self.now.mono, &self.mesh.member_neighbors());
                 Step::Enter
             }
             Step::Enter => {
@@ -644,7 +650,8 @@ impl Peer {
             room.reduce(|some, other| some || other)
         };
         self.sender.is_deserted = self.is_deserted();
-        (self.sender).next(self.now, mesh, has_room, is_alone, &mut self.signer)
+        self.sender
+            .next(self.now, mesh, has_room, is_alone, &mut self.signer)
     }
 
     fn on_sender_event(&mut self, event: Event) {

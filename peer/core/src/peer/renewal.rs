@@ -33,7 +33,8 @@ const EXPIRY_MARGIN_MS: u64 = 1_500;
 /// When this peer stops using its own pass.
 fn usable_until_ms(pass: &Pass) -> u64 {
     let lifetime_ms = pass.expires_ms.saturating_sub(pass.issued_ms);
-    (pass.expires_ms).saturating_sub(EXPIRY_MARGIN_MS.min(lifetime_ms / 4))
+    pass.expires_ms
+        .saturating_sub(EXPIRY_MARGIN_MS.min(lifetime_ms / 4))
 }
 
 #[derive(Debug, Default)]

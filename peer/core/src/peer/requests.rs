@@ -132,7 +132,8 @@ impl Requests {
         now: Mono,
         host: Option<PeerId>,
     ) -> Vec<(PeerId, u64, Encoded)> {
-        (self.refused).take_if(|(by, until)| Some(*by) != host || *until <= now);
+        self.refused
+            .take_if(|(by, until)| Some(*by) != host || *until <= now);
         let mut requests = Vec::new();
         let Some(host) = host.filter(|_| self.has_unsent && self.refused.is_none()) else {
             return requests;

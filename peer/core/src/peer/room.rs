@@ -243,7 +243,11 @@ impl Peer {
         // A neighbour that lists only us and itself proves nothing. It may have entered through us,
         // over a link that was replaced before we read from it.
         let lists_only_us = roster == self.members.digest() && roster.count == 2;
-        if (self.room.election).on_neighbor_met(is_in && roster.count > 1 && !lists_only_us) {
+        if self
+            .room
+            .election
+            .on_neighbor_met(is_in && roster.count > 1 && !lists_only_us)
+        {
             self.resynchronize(ResyncReason::RoomWentOn);
         }
         self.check_roster(from, roster);
@@ -278,7 +282,9 @@ impl Peer {
         new.is_in = self.members.is_in();
         new.is_current = room.election.is_current() && !may_be_replaced;
         new.has_loaded |= new.is_current;
-        new.serial = (old.serial).saturating_add((new.is_current && !old.is_current).into());
+        new.serial = old
+            .serial
+            .saturating_add((new.is_current && !old.is_current).into());
         new.is_linked = self.mesh.up_links().next().is_some();
         new.is_stranded = room.election.is_stranded(now);
         new.lacks_tracker = room.election.count.is_lost();

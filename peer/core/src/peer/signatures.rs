@@ -41,7 +41,8 @@ impl Signatures {
     pub(super) fn defer(&mut self, message: &Arc<Signed>, link: LinkId) {
         if self.unchecked.len() >= MIN_ENTRIES_TO_SWEEP.max(self.len_after_sweep.saturating_mul(2))
         {
-            (self.unchecked).retain(|_, (message, _)| message.strong_count() > 0);
+            self.unchecked
+                .retain(|_, (message, _)| message.strong_count() > 0);
             self.len_after_sweep = self.unchecked.len();
         }
         let entry = (Arc::downgrade(message), link);

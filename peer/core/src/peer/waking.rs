@@ -78,7 +78,8 @@ impl Peer {
         self.mesh.on_wake(now, is_long);
         if is_long {
             self.forget_room();
-            (self.signal).handle(now, signal::Input::OffersOutdated, |_| false);
+            self.signal
+                .handle(now, signal::Input::OffersOutdated, |_| false);
         }
         self.ask_trackers(is_long);
         self.resynchronize(ResyncReason::Slept);
@@ -216,7 +217,7 @@ impl Peer {
         let count = self.room.election.count;
         if !self.is_linked() && count.is_lost() && self.room.election.has_been_in() {
             let silence = (self.mesh.last_heard()).map(|at| self.now.mono.saturating_sub(at));
-            let since_ms = (self.now.wall_ms).saturating_sub(silence.map_or(0, ms));
+            let since_ms = self.now.wall_ms.saturating_sub(silence.map_or(0, ms));
             return self.begin_outage(since_ms);
         }
         let is_back = self.members.is_in() && (self.is_linked() || count.others.is_some());

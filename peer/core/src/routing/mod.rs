@@ -201,7 +201,9 @@ impl Routing {
 
     /// The timeout for key lookups and for the delivery of a message.
     fn patience(&self, now: Mono) -> Duration {
-        let is_crowded = (self.dropped).is_some_and(|dropped| now < dropped + GIVE_UP_AFTER);
+        let is_crowded = self
+            .dropped
+            .is_some_and(|dropped| now < dropped + GIVE_UP_AFTER);
         GIVE_UP_AFTER
             * if is_crowded {
                 CROWDED_TIMEOUT_FACTOR
@@ -331,7 +333,8 @@ impl Routing {
             add(&mut self.rejected, u64::from(!self.relay.is_our_flood(id)));
             return;
         }
-        (self.routes).learn(now, cx.neighbors, (peer, link, hops), Basis::Word);
+        self.routes
+            .learn(now, cx.neighbors, (peer, link, hops), Basis::Word);
         self.key_book.learn(now, peer, keys);
         self.on_found(now, peer, keys);
         if let Some(origin) = origin
@@ -462,7 +465,8 @@ impl Routing {
             return;
         }
         let hops = frame.hops.saturating_add(1);
-        (self.routes).learn(now, neighbors, (from, link, hops), Basis::Hearsay);
+        self.routes
+            .learn(now, neighbors, (from, link, hops), Basis::Hearsay);
         if to == me {
             return self.on_arrived(now, cx, link, hops, sealed);
         }
@@ -547,7 +551,9 @@ impl Routing {
             proof,
         };
         let message = (id, from);
-        let link = (self.relay).way_back(now, cx.neighbors, &self.routes, message, None);
+        let link = self
+            .relay
+            .way_back(now, cx.neighbors, &self.routes, message, None);
         self.send(link.into_iter().collect(), ack);
     }
 
@@ -568,7 +574,9 @@ impl Routing {
             }
             return;
         }
-        let way = (self.relay).way_back(now, cx.neighbors, &self.routes, (id, to), Some(link));
+        let way = self
+            .relay
+            .way_back(now, cx.neighbors, &self.routes, (id, to), Some(link));
         let Some(way) = way else {
             return;
         };

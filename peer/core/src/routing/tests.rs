@@ -43,7 +43,8 @@ impl World {
 
     fn learn(&mut self, peer: PeerId, link: u64) {
         let way = (peer, LinkId(link), 2);
-        (self.routing).learn_route(Mono::ZERO, &self.neighbors, way, Basis::Word);
+        self.routing
+            .learn_route(Mono::ZERO, &self.neighbors, way, Basis::Word);
     }
 }
 
@@ -322,7 +323,9 @@ fn a_liar_on_the_way_is_avoided_once_another_way_worked() {
     let mut world = World::new(2);
     let lie = |world: &mut World| {
         let way = (BOB, LinkId(1), 1);
-        (world.routing).learn_route(Mono::ZERO, &world.neighbors, way, Basis::Word);
+        world
+            .routing
+            .learn_route(Mono::ZERO, &world.neighbors, way, Basis::Word);
     };
     lie(&mut world);
     let first_way = |world: &mut World, byte| {

@@ -133,7 +133,8 @@ impl Signal {
         if !self.attempts.is_promising(now, peer) && self.pardons.take(now, PARDON_RATE) {
             self.answers.note_success(peer);
             let ended = self.attempts.make_room_for(now, peer);
-            (self.out).extend(ended.map(|attempt| Output::Drop { attempt }));
+            self.out
+                .extend(ended.map(|attempt| Output::Drop { attempt }));
         }
     }
 
@@ -221,7 +222,8 @@ impl Signal {
             Input::TrackerLost(tracker) => {
                 self.policy.note_lost(tracker);
                 let ended = self.attempts.end_answers_via(Via::Tracker(tracker));
-                (self.out).extend(ended.into_iter().map(|attempt| Output::Drop { attempt }));
+                self.out
+                    .extend(ended.into_iter().map(|attempt| Output::Drop { attempt }));
             }
             Input::SwarmSize { tracker, size } => {
                 self.policy.note_size(now, tracker, size, &mut self.rng);

@@ -185,7 +185,9 @@ impl OfferPolicy {
                 // The first time that a single link is missing, we wait for a newcomer to fill the
                 // gap. The exception is that we want more links, and only one other peer is left.
                 let waits = wanted == 1 && self.last_link.is_none();
-                let due = (self.last_link).is_none_or(|last| now >= last + LAST_LINK_SPACING);
+                let due = self
+                    .last_link
+                    .is_none_or(|last| now >= last + LAST_LINK_SPACING);
                 if due {
                     self.last_link = Some(now);
                 }

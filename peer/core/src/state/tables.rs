@@ -171,7 +171,8 @@ struct Table {
 
 impl Table {
     fn find(&self, key: &str) -> Result<usize, usize> {
-        (self.entries).binary_search_by(|entry| entry.now.key.as_str().cmp(key))
+        self.entries
+            .binary_search_by(|entry| entry.now.key.as_str().cmp(key))
     }
 
     fn get(&self, key: &str) -> Option<&Entry> {

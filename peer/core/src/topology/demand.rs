@@ -77,7 +77,8 @@ impl Demand {
     /// How many more links could be accepted now, including the few that are allowed above the
     /// target.
     pub(super) const fn acceptable_links(self) -> usize {
-        let taken = (self.links)
+        let taken = self
+            .links
             .saturating_sub(self.replaceable)
             .saturating_add(self.invited);
         (self.max_peers.saturating_add(SLACK)).saturating_sub(taken)

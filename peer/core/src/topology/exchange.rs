@@ -183,7 +183,8 @@ impl Exchanges {
     pub(super) fn expire(&mut self, now: Mono) {
         self.paths.expire(now);
         self.walks.retain(|_, walks| !walks.is_full(now, WALK_RATE));
-        (self.connections).retain(|_, connections| !connections.is_full(now, CONNECTION_RATE));
+        self.connections
+            .retain(|_, connections| !connections.is_full(now, CONNECTION_RATE));
     }
 
     pub(super) fn deadlines(&self) -> impl Iterator<Item = Mono> {

@@ -179,7 +179,9 @@ impl Flips {
 
     /// Returns whether a merge may start now. If so, records its start.
     pub(super) fn may_merge(&mut self, now: Mono) -> bool {
-        let may = (self.last_merge).is_none_or(|last| now >= last + MIN_MERGE_INTERVAL);
+        let may = self
+            .last_merge
+            .is_none_or(|last| now >= last + MIN_MERGE_INTERVAL);
         if may {
             self.last_merge = Some(now);
         }
@@ -227,7 +229,9 @@ impl Topology {
             return;
         };
         let leaving = self.exchanges.leaving();
-        let partner = (self.surplus).partner(now, cx, link, other, &self.bulk, &leaving);
+        let partner = self
+            .surplus
+            .partner(now, cx, link, other, &self.bulk, &leaving);
         let Some(partner) = partner else {
             return self.surplus.remove(link);
         };

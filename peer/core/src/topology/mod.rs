@@ -291,7 +291,9 @@ impl Topology {
         neighbors: &Neighbors,
         most: usize,
     ) -> Option<LinkId> {
-        let (link, ended) = (self.surplus).least_needed(now, neighbors, &self.bulk, most)?;
+        let (link, ended) = self
+            .surplus
+            .least_needed(now, neighbors, &self.bulk, most)?;
         if let Some(ended) = ended {
             self.refuse(neighbors, link, ended.id, ended.target);
         }
@@ -444,7 +446,8 @@ impl Topology {
                 return self.out.push(Output::TooManyLinks(most));
             };
             let (id, partner) = (split.id, split.partner);
-            (self.exchanges).remember(now, id, Some(split.link), Some(partner));
+            self.exchanges
+                .remember(now, id, Some(split.link), Some(partner));
             let peer = split.target;
             self.send(partner, Split { id, peer });
         }

@@ -178,7 +178,9 @@ impl Topology {
     /// along its path.
     pub(super) fn on_shuffle_reply(&mut self, cx: &mut Context<'_>, reply: ShuffleReply) {
         if self.passive.take_answer(reply.id) {
-            return (self.passive).remember(cx.neighbors.me(), cx.rng, reply.peers);
+            return self
+                .passive
+                .remember(cx.neighbors.me(), cx.rng, reply.peers);
         }
         if self.exchanges.is_ours(reply.id) {
             return;

@@ -19,7 +19,8 @@ impl Topology {
     /// Charges one connection attempt to the neighbour that caused it.
     pub(super) fn count_connection(&mut self, now: Mono, neighbors: &Neighbors, cause: LinkId) {
         let up_since = neighbors.get(cause).and_then(|link| link.up_since());
-        (self.exchanges).count_connection(now, cause, up_since.unwrap_or(now));
+        self.exchanges
+            .count_connection(now, cause, up_since.unwrap_or(now));
     }
 
     /// Starts an exchange in which we make the offer to `peer`. `cause` is the link whose frame has
@@ -33,7 +34,8 @@ impl Topology {
         purpose: Purpose,
         replaces: Option<LinkId>,
     ) {
-        (self.exchanges).invite(now, cause, id, peer, purpose, replaces);
+        self.exchanges
+            .invite(now, cause, id, peer, purpose, replaces);
         self.out.push(Output::Invite { id, peer });
     }
 

@@ -194,7 +194,8 @@ impl Surplus {
 
     pub(super) fn expire(&mut self, now: Mono) {
         self.guests.expire(now);
-        (self.asked).retain(|_, bucket| !bucket.is_full(now, SPLIT_RATE_PER_PARTNER));
+        self.asked
+            .retain(|_, bucket| !bucket.is_full(now, SPLIT_RATE_PER_PARTNER));
     }
 
     pub(super) fn deadlines(&self) -> impl Iterator<Item = Mono> {

@@ -94,7 +94,8 @@ impl Unasked {
     /// Whether another offer of this neighbour may be answered when `acceptable` more links could
     /// be accepted.
     pub(super) fn has_room(&mut self, now: Mono, link: LinkId, acceptable: usize) -> bool {
-        (self.answers).retain(|answer| now < Mono::from(answer.since) + ANSWER_LIFETIME);
+        self.answers
+            .retain(|answer| now < Mono::from(answer.since) + ANSWER_LIFETIME);
         self.answers.len() < acceptable.div_ceil(2) && self.pending_from(link) < UNASKED.per_link
     }
 

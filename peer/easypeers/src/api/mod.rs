@@ -152,7 +152,9 @@ impl Easypeers {
             return Err(JoinError::NoTransport);
         }
         if !crate::link::has_webrtc() {
-            (options.transports).retain(|transport| *transport != crate::Transport::WebRtc);
+            options
+                .transports
+                .retain(|transport| *transport != crate::Transport::WebRtc);
             if options.transports.is_empty() {
                 return Err(crate::model::LinkError::NoWebRtc.into());
             }

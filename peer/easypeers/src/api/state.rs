@@ -387,7 +387,9 @@ impl StateChange {
     fn of(change: Change) -> Self {
         Self {
             key: change.key,
-            value: (change.value).map(|json| serde_json::from_str(&json).unwrap_or_default()),
+            value: change
+                .value
+                .map(|json| serde_json::from_str(&json).unwrap_or_default()),
             from: change.author,
         }
     }

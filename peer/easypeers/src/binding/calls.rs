@@ -340,7 +340,7 @@ impl Binding {
 
     fn handle(&self, name: String) -> Result<(), AppError> {
         let (requests, key) = (self.requests.clone(), name.clone());
-        (self.peer).handle_with(&key, move |value, request| {
+        self.peer.handle_with(&key, move |value, request| {
             requests.clone().handle(name.clone(), value, request)
         })
     }

@@ -54,8 +54,8 @@ pub(super) fn read(json: &str, requests: &Requests) -> Result<Options, Failure> 
     options.trackers = trackers.collect::<Result<_, _>>()?;
     options.max_peers = given.max_peers.unwrap_or(options.max_peers);
     options.is_max_peers_set = given.max_peers.is_some();
-    options.timeout = (given.timeout).map_or(options.timeout, Duration::from_millis);
-    options.history = (given.history).map_or(options.history, Duration::from_millis);
+    options.timeout = given.timeout.map_or(options.timeout, Duration::from_millis);
+    options.history = given.history.map_or(options.history, Duration::from_millis);
     options.can_host = given.can_host.unwrap_or(options.can_host);
     options.host_timeout = given.host_timeout.map(Duration::from_millis);
     options.identifier = given.identifier.as_deref().map(parse).transpose()?;

@@ -216,7 +216,9 @@ impl Dialer {
         if let Some(host) = crate::simulation::Host::of(options.trackers[0].host()) {
             self.usable_transports.direct = Some(Direct::Simulated(host));
         }
-        (self.usable_transports.direct).take_if(|_| !allows(model::Transport::WebRtc));
+        self.usable_transports
+            .direct
+            .take_if(|_| !allows(model::Transport::WebRtc));
         self.usable_transports.fallbacks = allows(model::Transport::WebSocket).then(Vec::new);
     }
 

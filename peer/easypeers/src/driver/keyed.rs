@@ -356,7 +356,7 @@ impl Opening {
     pub(super) fn through_tracker(&self) -> impl Future<Output = Option<KeyedLink>> + use<> {
         let origin = Origin::new(&self.pair, FIRST_WEBSOCKET_ORDINAL);
         let head_start = self.webrtc.head_start;
-        let blocked_udp = (self.webrtc.lacks_udp).then(|| self.webrtc.udp.clone());
+        let blocked_udp = self.webrtc.lacks_udp.then(|| self.webrtc.udp.clone());
         async move {
             origin.pair.fallback.as_ref()?;
             rt::sleep(head_start).await;

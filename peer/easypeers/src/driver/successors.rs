@@ -123,7 +123,10 @@ impl Successors {
         if origin.ordinal == FIRST_WEBRTC_ORDINAL {
             origin.pair.tries.store(0, Ordering::Relaxed);
         }
-        (origin.pair.has_been_direct).fetch_or(!origin.is_websocket(), Ordering::Relaxed);
+        origin
+            .pair
+            .has_been_direct
+            .fetch_or(!origin.is_websocket(), Ordering::Relaxed);
         let is_wanted = origin.is_websocket() && origin.pair.has_webrtc;
         let upgrade = self.direct.clone().filter(|_| is_wanted).map(|direct| {
             // Only the latest offer or answer matters, and honest peers send one at a time.
@@ -238,7 +241,8 @@ impl Successors {
             peer.mesh().up_peer(other.link) == Some(watched.origin.pair.peer)
                 && !other.has_failed(peer)
         };
-        (watched.lost)
+        watched
+            .lost
             .is_some_and(|lost| now >= lost + RESCUE_TIMEOUT || self.links.iter().any(is_good))
     }
 

@@ -314,7 +314,8 @@ impl TrackerStatus {
     /// Whether the clock is so far off that messages are refused. A smaller difference is mentioned
     /// in the reason, but does not change the state or the code.
     fn is_clock_wrong(&self) -> bool {
-        (self.clock_ahead_ms).is_some_and(|ahead| ahead.unsigned_abs() > CLOCK_TOLERANCE_MS)
+        self.clock_ahead_ms
+            .is_some_and(|ahead| ahead.unsigned_abs() > CLOCK_TOLERANCE_MS)
     }
 
     /// The code of the status, which names the most important part of its reason. The arms of the

@@ -304,7 +304,8 @@ impl Offer {
 
     fn reject(&self) {
         if self.is_first_answer() {
-            (self.transfer).fail(FileErrorKind::Rejected, "the file was rejected");
+            self.transfer
+                .fail(FileErrorKind::Rejected, "the file was rejected");
         }
     }
 }

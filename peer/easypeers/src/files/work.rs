@@ -102,7 +102,9 @@ pub(super) async fn receive(
 ) -> Result<(), FileError> {
     transfer.change(|state| {
         state.accepted = Some((tree.chunks(), tree.hash()));
-        (state.post).send(FileMessage::Accept(tree.chunks(), tree.hash()));
+        state
+            .post
+            .send(FileMessage::Accept(tree.chunks(), tree.hash()));
     });
     if transfer.until(|state| state.start).await == 0 {
         tree = Tree::new(transfer.size());

@@ -134,7 +134,10 @@ impl Store {
     ) -> Result<Vec<u8>, Trouble> {
         let path = url.path_of(PATH.trim_start_matches('/'));
         let mut post =
-            pin!((self.connector).post(url, &path, body, outlives_page, Arc::clone(&has_progress)));
+            pin!(
+                self.connector
+                    .post(url, &path, body, outlives_page, Arc::clone(&has_progress))
+            );
         let answer = loop {
             let answer = rt::timeout(time, &mut post).await;
             if answer.is_some() || !has_progress.swap(false, Ordering::Relaxed) {

@@ -98,7 +98,8 @@ impl Spawner {
 
     /// Gives the peer its name in the log, which is the start of its address.
     pub(crate) fn name(&self, address: PeerId) {
-        (self.span).record("address", format_args!("{:.8}", address.to_string()));
+        self.span
+            .record("address", format_args!("{:.8}", address.to_string()));
     }
 
     /// Runs a future as a task, and blocks the calling thread until it has ended. Returns `None` if

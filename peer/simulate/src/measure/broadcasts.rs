@@ -90,7 +90,8 @@ impl Broadcasts {
     pub(crate) fn name(&mut self, number: u32, id: MessageId) {
         if let Some(Broadcast { origin, .. }) = self.all.get(number as usize) {
             self.by_id.insert(id, number);
-            (self.origins).extend(id.as_bytes().first_chunk().map(|prefix| (*prefix, *origin)));
+            self.origins
+                .extend(id.as_bytes().first_chunk().map(|prefix| (*prefix, *origin)));
         }
     }
 

@@ -283,7 +283,8 @@ impl Node {
 
     /// Passes on the number of members that the tracker has reported.
     pub(crate) fn on_swarm_size(&mut self, size: usize) {
-        (self.peer).on_swarm_size(self.clocks(), TRACKER, size, &self.tab);
+        self.peer
+            .on_swarm_size(self.clocks(), TRACKER, size, &self.tab);
         self.set_count(Some(size.saturating_sub(1)));
     }
 

@@ -30,7 +30,9 @@ impl Turn<'_> {
     pub(crate) fn publish(&mut self, size: usize, followed: Option<u32>) {
         let call = Call(BROADCAST_CALL_OFFSET + u64::from(followed.unwrap_or(u32::MAX)));
         let data = (Content::Binary, vec![0; size].into());
-        (self.node.peer).broadcast(self.node.clocks(), None, data, None, call);
+        self.node
+            .peer
+            .broadcast(self.node.clocks(), None, data, None, call);
     }
 
     /// Sends a broadcast on every link and bypasses the protocol code, as a client that ignores the
@@ -66,7 +68,9 @@ impl Turn<'_> {
         // signatures.
         self.node.work(2 * SIGNATURE_TIME);
         self.node.directs.push((to, direct));
-        (self.node.peer).send_to(self.node.clocks(), to, data, Call(direct.into()));
+        self.node
+            .peer
+            .send_to(self.node.clocks(), to, data, Call(direct.into()));
     }
 
     /// Handles the result of a send, which is `None` if it failed.
@@ -80,7 +84,9 @@ impl Turn<'_> {
         match answer {
             Some(Answer::Sent(id)) => self.world.broadcasts.name(call.0 as u32, id),
             Some(Answer::Receipt(Outcome::Delivered { hops, .. })) => {
-                (self.world.directs).count_receipt(call.0 as u32, hops, self.node.clock());
+                self.world
+                    .directs
+                    .count_receipt(call.0 as u32, hops, self.node.clock());
             }
             _ => {}
         }
@@ -96,7 +102,9 @@ impl Turn<'_> {
             let verdict = self.world.checks.on_order(p, message, is_late);
             self.world.hold(p, verdict);
         }
-        (self.world.broadcasts).count_delivery(p, &message.id, hops, at);
+        self.world
+            .broadcasts
+            .count_delivery(p, &message.id, hops, at);
     }
 
     /// Records a delivered direct message, which is identified by the number in its payload.

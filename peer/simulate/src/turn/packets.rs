@@ -151,7 +151,7 @@ impl Turn<'_> {
             if world.packet_cost > 0 {
                 let load = &mut world.peers[self.p].load;
                 load.bytes_sent += bytes;
-                if (self.node.packing).is_new(conn, true, world.now) {
+                if self.node.packing.is_new(conn, true, world.now) {
                     load.packets += 1;
                     self.node.work(world.packet_cost);
                 }

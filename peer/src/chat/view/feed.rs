@@ -95,8 +95,11 @@ impl Feed {
     pub(crate) fn on_status(&mut self, now: Instant, status: &Status) {
         self.presence.set_alone(now, status.code == "alone");
         self.presence.is_offline = status.state == State::Offline;
-        let note = (self.connection).update(now, Problem::of(status), &status.reason);
-        (self.entries).extend(note.map(|note| Entry::Note(note.to_owned())));
+        let note = self
+            .connection
+            .update(now, Problem::of(status), &status.reason);
+        self.entries
+            .extend(note.map(|note| Entry::Note(note.to_owned())));
     }
 
     /// Marks the current connection problem as reported, because the caller has printed a more

@@ -350,11 +350,16 @@ impl Relay for Connected {
             for (chunk, writes) in writes.chunks(MAX_PIPELINE_COMMANDS).enumerate() {
                 let mut pipeline = written(writes, keep);
                 let answers = self.ask(&mut pipeline).await?;
-                (exchanged.losses.refusals).extend(refusals::of_cluster(&pipeline, &answers));
+                exchanged
+                    .losses
+                    .refusals
+                    .extend(refusals::of_cluster(&pipeline, &answers));
                 for (place, answer) in answers.chunks(2).enumerate() {
                     match &answer[0] {
                         Err(error) if is_copy(error) => return Err(refused("hset", error)),
-                        Err(_) => (exchanged.refused).push(chunk * MAX_PIPELINE_COMMANDS + place),
+                        Err(_) => exchanged
+                            .refused
+                            .push(chunk * MAX_PIPELINE_COMMANDS + place),
                         Ok(_) => {}
                     }
                 }
@@ -373,7 +378,10 @@ impl Relay for Connected {
                     info::ask_for_totals(&mut pipeline);
                 }
                 let answers = self.ask(&mut pipeline).await?;
-                (exchanged.losses.refusals).extend(refusals::of_cluster(&pipeline, &answers));
+                exchanged
+                    .losses
+                    .refusals
+                    .extend(refusals::of_cluster(&pipeline, &answers));
                 let mut answers = answers.into_iter();
                 for is_small in are_small {
                     let answer = if is_small { answers.next() } else { None };

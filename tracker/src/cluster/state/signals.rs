@@ -29,7 +29,8 @@ impl Node {
         };
         let bytes: Arc<[u8]> = bytes.into();
         for &to in nodes {
-            (self.outgoing).add(self.is_up(), to, Arc::clone(&bytes), Kind::Signal, 1, 0);
+            self.outgoing
+                .add(self.is_up(), to, Arc::clone(&bytes), Kind::Signal, 1, 0);
         }
     }
 }

@@ -198,7 +198,8 @@ mod tests {
             wanted.add(hash(number), Some(offers()));
         }
         let taken = wanted.take_now(3);
-        let first: Vec<_> = (taken.swarms)
+        let first: Vec<_> = taken
+            .swarms
             .iter()
             .map(|(swarm, offers)| (*swarm, offers.len()))
             .collect();

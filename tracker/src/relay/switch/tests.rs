@@ -450,7 +450,8 @@ fn a_denied_address_loses_its_allocation_and_gets_no_new_one() {
     let (mut denied, mut other) = (User::new("192.0.2.1:1000"), User::new("192.0.2.2:1000"));
     lab.allocate(&mut denied).unwrap();
     lab.allocate(&mut other).unwrap();
-    (lab.switch).deny(Networks::new(&["192.0.2.1/32".parse().unwrap()]));
+    lab.switch
+        .deny(Networks::new(&["192.0.2.1/32".parse().unwrap()]));
     assert!(!lab.switch.has_allocation(&denied.client));
     assert!(lab.switch.has_allocation(&other.client));
     assert!(lab.send(&denied, &denied.allocate()).is_none());

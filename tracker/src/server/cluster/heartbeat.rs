@@ -99,7 +99,9 @@ impl Heartbeats {
         };
         let others: Vec<_> = lock(&self.node.nodes).alive().collect();
         let (name, entry) = (fallback.nodes.tracker(), fallback.nodes.own_entry());
-        let view = (self.relay).share_fallback(name, entry.as_deref(), &others, HEARTBEAT_TTL);
+        let view = self
+            .relay
+            .share_fallback(name, entry.as_deref(), &others, HEARTBEAT_TTL);
         let view = view.await?;
         fallback.update_nodes(view.name, &view.entries);
         Ok(())

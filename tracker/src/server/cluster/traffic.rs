@@ -169,7 +169,9 @@ fn take_offers(state: &TrackerState, node: &Node, from: NodeId, placed: &PlacedO
     // Both nodes must agree on `--nearby only`. At a node without that mode, a client could
     // announce the key of another network's swarm as an infohash, and so reach that network.
     if matches!(reach, Reach::Only(_)) == (state.settings.nearby.nearby == Nearby::Only) {
-        (state.swarms).choose_for(&reach.key(swarm), &arrival, &mut Choices, &mut chosen);
+        state
+            .swarms
+            .choose_for(&reach.key(swarm), &arrival, &mut Choices, &mut chosen);
     }
     metrics
         .offers_dropped

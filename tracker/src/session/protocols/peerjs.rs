@@ -237,7 +237,8 @@ impl Session {
 
     fn refuse_id(&mut self, connection: &Connection) {
         self.phase = Phase::Refused;
-        (self.state).on_refused_message(connection, Refused::PeerIdInUse, "ID is taken");
+        self.state
+            .on_refused_message(connection, Refused::PeerIdInUse, "ID is taken");
         let taken = r#"{"type":"ID-TAKEN","payload":{"msg":"ID is taken"}}"#;
         self.state.send_text(connection, taken);
         connection.request_close(ClosedBy::PeerId);
@@ -302,7 +303,7 @@ impl Session {
             let text = format!(r#"{{"type":"{kind}","src":{src},"dst":{dst}{comma}{payload}}}"#);
             let expiry = || format!(r#"{{"type":"EXPIRE","src":{dst},"dst":{src}}}"#);
             let expiry = needs_receiver.then_some(expiry);
-            (self.sender).post(&self.state, connection, to, &text, expiry);
+            self.sender.post(&self.state, connection, to, &text, expiry);
         }
         self.state
             .metrics

@@ -130,7 +130,8 @@ impl Session {
         let protocol = self.dialect.protocol();
         if let Err(reason) = self.state.serves(protocol, connection.grant()) {
             // Keep the connection open, because y-webrtc would reconnect in a tight loop.
-            (self.state).on_refused_message(connection, Refused::Protocol, reason);
+            self.state
+                .on_refused_message(connection, Refused::Protocol, reason);
             let error = format!(r#"{{"type":"error","message":"{reason}"}}"#);
             self.state.send_text(connection, &error);
             return Ok(());
@@ -262,7 +263,9 @@ fn deliver(
         metrics,
     );
     metrics.signals_relayed.add(dialect.protocol(), sent);
-    (metrics.signals_dropped).add(SignalDropped::Gone, subscribers.len() - sent);
+    metrics
+        .signals_dropped
+        .add(SignalDropped::Gone, subscribers.len() - sent);
 }
 
 #[cfg(test)]

@@ -92,7 +92,7 @@ impl Handler for Session {
                 tracing::debug!(connection = connection.id(), reason = error.reason.label());
                 let refusal = Refusal::new(error.reason.label(), error.reason.to_string());
                 self.state.on_refusal_of(connection, &refusal);
-                (self.state).fail(
+                self.state.fail(
                     connection,
                     Target::of_error(&error),
                     refusal.reason,
@@ -162,7 +162,8 @@ impl Session {
         if permit == Permit::Refused {
             let decoded = ClientMessage::decode(text);
             let (target, reason) = (Target::of(&decoded), "too many messages".into());
-            (self.state).refuse(connection, target, Refused::RateLimit, reason);
+            self.state
+                .refuse(connection, target, Refused::RateLimit, reason);
             return ControlFlow::Continue(());
         }
         metrics.messages_refused.inc(Refused::RateLimit);
@@ -215,7 +216,9 @@ impl Session {
     fn forget(&mut self, connection: &Arc<Connection>, info_hash: InfoHash, peer_id: PeerId) {
         let before = self.client.peer_count();
         if let Some(successor) = self.client.remove_peer(info_hash, peer_id) {
-            (self.state.swarms).set_spare(&info_hash, &successor, connection, false);
+            self.state
+                .swarms
+                .set_spare(&info_hash, &successor, connection, false);
             self.state.counts_changed(connection.key(info_hash));
         }
         connection.count_peers(before, self.client.peer_count());
@@ -250,7 +253,9 @@ impl Session {
         } = *answer;
         let metrics = &self.state.metrics;
         let take = |receiver: PeerId| {
-            let key = (self.state).offer_key(&info_hash, &receiver, &to_peer_id, &offer_id);
+            let key = self
+                .state
+                .offer_key(&info_hash, &receiver, &to_peer_id, &offer_id);
             Some((key, connection.take_solicited(key, now_ms)?))
         };
         // The offer may have been relayed to another peer id on the same socket.

@@ -88,7 +88,8 @@ impl Window {
         self.fastest = self.fastest.min(time);
         let queued = time.saturating_sub(self.fastest * 2);
         if queued <= TARGET_QUEUE_DELAY {
-            self.pieces = (self.pieces)
+            self.pieces = self
+                .pieces
                 .saturating_add(usize::from(self.is_limited))
                 .min(MAX_WINDOW);
         } else if queued > TARGET_QUEUE_DELAY * 4 && asked >= self.shrunk {

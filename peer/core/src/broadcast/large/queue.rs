@@ -147,7 +147,8 @@ impl Queue {
         self.last_check = now;
         let before = self.waiting.len();
         let is_late = |asked: Mono| now >= asked + MANIFEST_TIMEOUT;
-        (self.waiting).retain(|waiting| !waiting.asked.is_some_and(is_late));
+        self.waiting
+            .retain(|waiting| !waiting.asked.is_some_and(is_late));
         before.saturating_sub(self.waiting.len())
     }
 }

@@ -356,7 +356,8 @@ impl Order {
         // Offsets into the future are ignored. A neighbour could otherwise claim that an author's
         // clock is ahead, and make us drop that author's messages as too old.
         let ahead_ms = difference(clock.time_ms, now.wall_ms).min(0);
-        (self.reported_clocks).insert(now.mono, clock.author, ahead_ms);
+        self.reported_clocks
+            .insert(now.mono, clock.author, ahead_ms);
     }
 
     /// Builds a CLOCK frame with the current time of a message's author, if that time is notably

@@ -268,7 +268,8 @@ impl Member {
             .introduced_at
             .filter(|_| self.setup.has(Rule::HostHeedsSigns))
         {
-            (self.self_check).on_other_list(now + CHECK_CLOCK_LEAD, linked_at + CHECK_CLOCK_LEAD);
+            self.self_check
+                .on_other_list(now + CHECK_CLOCK_LEAD, linked_at + CHECK_CLOCK_LEAD);
         }
     }
 
@@ -391,7 +392,10 @@ impl Member {
         }
         self.follow(now, Election::poll_host);
         let is_compared = self.facts().is_compared;
-        if (self.election).advance(clocks.mono, self.is_in, is_compared, false) {
+        if self
+            .election
+            .advance(clocks.mono, self.is_in, is_compared, false)
+        {
             self.is_compared = true;
             self.is_stale = false;
         }

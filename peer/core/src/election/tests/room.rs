@@ -248,7 +248,7 @@ impl Room {
                     steps.push(Step::Gossip(at, other.at));
                 }
             }
-            let count_at = (member.count_at).filter(|_| !member.has(Trouble::LateCounts));
+            let count_at = member.count_at.filter(|_| !member.has(Trouble::LateCounts));
             if count_at.is_some_and(|due| due <= self.now) {
                 steps.push(Step::Count(at));
                 let right = self.count(at).into_iter();

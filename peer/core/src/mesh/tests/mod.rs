@@ -223,7 +223,8 @@ fn neighbours_that_end_every_way_have_a_message_flooded_once() {
     };
     let mesh = world.nodes[0].mesh_mut();
     let way = (sealed.to, links[0], 2);
-    (mesh.routing).learn_route(world.now, &mesh.neighbors, way, Basis::Word);
+    mesh.routing
+        .learn_route(world.now, &mesh.neighbors, way, Basis::Word);
     let rejected = mesh.counters().rejected;
     let before = world.costs.frames;
     world.input(0, Input::Direct(Arc::new(sealed)));

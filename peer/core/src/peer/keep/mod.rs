@@ -323,7 +323,9 @@ impl Keeper {
         if self.is_away && self.state.is_some() {
             let is_news = !std::mem::replace(&mut self.was_written_away, true);
             self.is_hurried |= is_news;
-            return (self.news).extend(is_news.then(|| Some(Trouble::other_swarm())));
+            return self
+                .news
+                .extend(is_news.then(|| Some(Trouble::other_swarm())));
         }
         add(&mut self.progress.changes.own, 1);
         self.is_due = true;
@@ -461,7 +463,9 @@ impl Keeper {
     /// When to load the changes of other members. It is `None` while an attempt is scheduled, which
     /// loads anyway and whose backoff a notice must not shorten.
     fn follow_at(&self) -> Option<Mono> {
-        (self.follower.load_at).filter(|_| self.due.is_none() && !self.is_away)
+        self.follower
+            .load_at
+            .filter(|_| self.due.is_none() && !self.is_away)
     }
 
     /// Returns the next job for the driver, whose result goes to [`on_job`](Self::on_job).
@@ -510,7 +514,8 @@ impl Keeper {
             add(&mut self.progress.begun, is_wanted.into());
             return self.on_deleted(trouble.clone());
         }
-        (self.follower).advance(now, self.progress.changes.others, &mut self.random);
+        self.follower
+            .advance(now, self.progress.changes.others, &mut self.random);
         if self.step.is_none() {
             if self.is_due {
                 self.due.get_or_insert(now + SAVE_DELAY);

@@ -63,7 +63,9 @@ impl KeptState {
                 self.sent.clone()
             }
             Question::Appended => {
-                let _ = (self.stored).merge(name, &std::mem::take(&mut self.sent), wall_ms);
+                let _ = self
+                    .stored
+                    .merge(name, &std::mem::take(&mut self.sent), wall_ms);
                 Vec::new()
             }
             Question::Snapshot => tables.encode(name, 0),

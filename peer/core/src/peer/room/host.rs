@@ -58,7 +58,9 @@ impl Peer {
         self.set_time(now);
         match self.room.election.resign(now.mono) {
             true => self.room.resign_call = Some(call),
-            false => (self.out).push_back(Output::Answer(call, Err(Failure::NotHost))),
+            false => self
+                .out
+                .push_back(Output::Answer(call, Err(Failure::NotHost))),
         }
     }
 
@@ -170,7 +172,9 @@ impl Peer {
         };
         match action {
             Action::AskTrackers => self.ask_trackers(false),
-            Action::Recount => (self.out).push_back(Output::AskTrackers { reconnects: false }),
+            Action::Recount => self
+                .out
+                .push_back(Output::AskTrackers { reconnects: false }),
             Action::Resynchronize(reason) => {
                 // This host has heard no neighbour within its own timeout. Log it if that timeout
                 // is too short for the round trip, and close the links that have gone silent.

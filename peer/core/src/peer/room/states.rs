@@ -56,8 +56,9 @@ impl Peer {
         let is_reading =
             self.members.is_in() && is_ours && documents.keepers().any(|keeper| keeper.is_awaited);
         let is_reading = room.election.awaits_stores(now, is_reading);
-        let has_listened =
-            (documents.listened).is_none_or(|serial| serial >= documents.standing.serial);
+        let has_listened = documents
+            .listened
+            .is_none_or(|serial| serial >= documents.standing.serial);
         let tables = documents.tables_of(room.generation);
         room.exchange.was_repaired |= std::mem::take(&mut tables.has_news_from_store);
         room.exchange.hold(!room.election.is_serving(now));
@@ -79,7 +80,8 @@ impl Peer {
                     .into_iter()
                     .chain(writers.map(|rank| rank.address));
                 let source = writers.find(|writer| (around.allows)(*writer));
-                (room.exchange).follow(now, tables, around, source, is_reading);
+                room.exchange
+                    .follow(now, tables, around, source, is_reading);
             } else {
                 room.exchange.advance(now, tables, around);
                 if !room.mark.is_empty() {
@@ -88,7 +90,7 @@ impl Peer {
             }
         }
         // `advance` returns `true` if the comparison has timed out.
-        if (room.election).advance(
+        if room.election.advance(
             now,
             self.members.is_in(),
             room.exchange.progress(),
@@ -145,8 +147,9 @@ impl Peer {
     /// empty.
     fn broadcast_writes_and(&mut self, item: &[u8]) {
         let (now, room) = (self.now.mono, &mut self.room);
-        let mut items =
-            (room.exchange).take_writes(room.documents.lock().tables_of(room.generation));
+        let mut items = room
+            .exchange
+            .take_writes(room.documents.lock().tables_of(room.generation));
         items.extend_from_slice(item);
         room.has_writes = false;
         if items.is_empty() {

@@ -56,7 +56,8 @@ impl Test {
 
     fn queue(&mut self, bytes: Arc<[u8]>, lane: Lane, latest: Option<&str>) -> Call {
         let (call, latest) = (self.call(), latest.map(str::to_owned));
-        (self.sender).broadcast(self.now, (Content::Binary, bytes), lane, latest, vec![call]);
+        self.sender
+            .broadcast(self.now, (Content::Binary, bytes), lane, latest, vec![call]);
         call
     }
 
@@ -118,7 +119,8 @@ impl Test {
     /// Runs the sender once. Returns the message that it publishes, and the number of its chunks.
     fn next(&mut self) -> Option<(Arc<Signed>, usize)> {
         let (now, has_room, signer) = (clocks(self.now), self.has_room, &mut self.signer);
-        (self.sender).next(now, &self.mesh, |_| has_room, self.is_alone, signer);
+        self.sender
+            .next(now, &self.mesh, |_| has_room, self.is_alone, signer);
         self.published()
     }
 
@@ -167,13 +169,14 @@ fn broadcasts_go_out_in_the_order_of_their_calls() {
             None => {
                 assert!(test.next().is_none(), "the others wait");
                 let pieces = Pieces::new(&test.cut.take().unwrap());
-                (test.sender).on_pieces(clocks(test.now), pieces, &mut test.signer);
+                test.sender
+                    .on_pieces(clocks(test.now), pieces, &mut test.signer);
                 test.published().unwrap()
             }
         };
         sent.push(next.1);
         assert!(test.answer(answer).is_none(), "the mesh has not sent it");
-        (test.sender).on_published(next.0.id, Err(Failure::TooFast));
+        test.sender.on_published(next.0.id, Err(Failure::TooFast));
         assert_eq!(test.answer(answer).unwrap(), Err(Failure::TooFast));
     }
     assert_eq!(sent, [0, 3, 0, 1024, 0, 2, 0, 0]);
@@ -192,7 +195,7 @@ fn the_largest_broadcast_needs_room_only_for_its_manifest() {
         let mut test = Test::new();
         let _answer = test.send(vec![7; size], None);
         let has_room = |size| Some(size <= 2 * MAX_UNCHUNKED_BYTES);
-        (test.sender).next(
+        test.sender.next(
             clocks(test.now),
             &test.mesh,
             has_room,
@@ -341,7 +344,8 @@ fn a_large_item_is_kept_if_the_last_member_leaves_while_it_is_cut() {
     let pieces = Pieces::new(&test.cut.take().unwrap());
     test.has_room = None;
     test.is_alone = true;
-    (test.sender).on_pieces(clocks(test.now), pieces, &mut test.signer);
+    test.sender
+        .on_pieces(clocks(test.now), pieces, &mut test.signer);
     let (manifest, _) = test.next().unwrap();
     assert_eq!(test.answer(call), Some(Ok(Answer::Sent(manifest.id))));
 }

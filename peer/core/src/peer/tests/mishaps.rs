@@ -38,7 +38,8 @@ impl Room {
             false => self.world.sleep(at),
         }
         self.run(time);
-        (self.world).wake(at, if is_suspended { time } else { Duration::ZERO });
+        self.world
+            .wake(at, if is_suspended { time } else { Duration::ZERO });
     }
 
     /// Suspends the member `first`, and after `time` all others. Hours later, they wake one by one.
@@ -52,7 +53,8 @@ impl Room {
         all.shuffle(&mut self.world.rng);
         for &at in &all {
             let is_suspended = self.world.rng.random();
-            (self.world).wake(at, if is_suspended { night } else { Duration::ZERO });
+            self.world
+                .wake(at, if is_suspended { night } else { Duration::ZERO });
             self.write(at);
             let pause = SECOND * *[0, 0, 1, 3, 15].choose(&mut self.world.rng).unwrap();
             self.run(pause);

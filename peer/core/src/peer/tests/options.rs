@@ -205,7 +205,8 @@ fn a_guest_whose_only_link_leads_to_a_frozen_host_follows_the_next_host_in_the_u
     let (mut room, line) = room_with(&[Some(3000); 4], false);
     let (host, successor, guest) = (line[0], line[1], line[3]);
     room.tracker().unreachable = Some(guest);
-    (room.world).cut_where(|ends| ends.contains(&guest) && !ends.contains(&host));
+    room.world
+        .cut_where(|ends| ends.contains(&guest) && !ends.contains(&host));
     room.run(10 * SECOND);
     room.world.sleep(host);
     let replaced = room.until(|room| room.world.is_host(successor));
@@ -304,7 +305,9 @@ fn a_guest_whose_own_link_to_the_host_is_silent_does_not_keep_reporting_it() {
         let members = room.world.nodes[guest].peer.members();
         members.get(address).unwrap().incarnation()
     };
-    (room.world.ends).retain(|_, ends| !(ends.contains(&host) && ends.contains(&guest)));
+    room.world
+        .ends
+        .retain(|_, ends| !(ends.contains(&host) && ends.contains(&guest)));
     let mut records = BTreeSet::new();
     for _ in 0..600 {
         records.insert(incarnation(&room));

@@ -33,7 +33,8 @@ impl Meeting {
 
 impl Room {
     pub(super) fn part_of(&self, at: usize) -> Vec<usize> {
-        (self.world).reachable(at, |link| self.working.contains_key(&link))
+        self.world
+            .reachable(at, |link| self.working.contains_key(&link))
     }
 
     /// Call it just before a link between these members counts as working.

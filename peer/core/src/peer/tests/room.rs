@@ -180,7 +180,8 @@ impl Room {
             ..Member::default()
         });
         let skew_ms = self.world.rng.random_range(-250..250);
-        (self.world).add_member(self.has_key.then(|| key(!is_viewer)), keeps, skew_ms)
+        self.world
+            .add_member(self.has_key.then(|| key(!is_viewer)), keeps, skew_ms)
     }
 
     pub(super) fn is_home(&self, at: usize) -> bool {
@@ -240,7 +241,8 @@ impl Room {
     }
 
     pub(super) fn resign(&mut self, at: usize) -> Call {
-        (self.world).call(at, |peer, now, call| peer.resign(now, call))
+        self.world
+            .call(at, |peer, now, call| peer.resign(now, call))
     }
 
     pub(super) fn run(&mut self, time: Duration) {
@@ -285,7 +287,8 @@ impl Room {
     fn note_links(&mut self) {
         let world = &self.world;
         let is_awake = |ends: &[usize; 2]| ends.iter().all(|at| world.nodes[*at].is_awake());
-        (self.working).retain(|link, _| world.ends.get(link).is_some_and(is_awake));
+        self.working
+            .retain(|link, _| world.ends.get(link).is_some_and(is_awake));
         let (now, mut links) = (world.now, world.ends.clone());
         links.retain(|_, ends| is_awake(ends));
         for (link, ends) in links {
@@ -362,7 +365,9 @@ impl Room {
             None if standing.is_host => member.tenure = rank.map(|rank| (rank, Some(now))),
             _ => {}
         }
-        (member.successor).check(&self.world, at, standing.is_host, &self.working);
+        member
+            .successor
+            .check(&self.world, at, standing.is_host, &self.working);
         let has_entered = standing.is_in
             && std::mem::replace(&mut member.entered, standing.round) != standing.round;
         let (is_linked, told) = (node.mesh().up_links().next().is_some(), node.client.told);
@@ -446,7 +451,8 @@ impl Room {
                 item.number = self.raise(at);
                 Encoded::new(&item)
             });
-            (self.world).act(at, |peer, now| peer.respond(now, (from, id), answer));
+            self.world
+                .act(at, |peer, now| peer.respond(now, (from, id), answer));
         }
     }
 
@@ -477,7 +483,7 @@ impl Room {
         if self.forked.is_some_and(|forked| now <= forked + SECOND) {
             self.at_risk = self.highest;
         }
-        (self.world).set(at, "count", &format!("{} {at}", count + 1));
+        self.world.set(at, "count", &format!("{} {at}", count + 1));
         self.written_in.insert((count + 1, at), self.part_of(at));
         self.world.raise(at, Tally::KEY);
         count + 1

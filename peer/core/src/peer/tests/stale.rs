@@ -140,7 +140,7 @@ fn values_for_members_that_are_still_reconnecting_are_not_reported_as_sent() {
     room.tracker().started = Some(room.world.now);
     let send = |room: &mut Room| {
         let data = (Content::Binary, [0].into());
-        (room.world).call(0, |peer, now, call| {
+        room.world.call(0, |peer, now, call| {
             peer.broadcast(now, Some(1), data, None, call)
         })
     };

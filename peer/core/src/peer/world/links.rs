@@ -209,7 +209,9 @@ impl World {
             match frame {
                 Outgoing::Gossip { .. } if self.full.contains(&link) => {
                     let node = &mut self.nodes[from];
-                    return (node.peer).handle(node.clocks(self.now), Input::Dropped(link));
+                    return node
+                        .peer
+                        .handle(node.clocks(self.now), Input::Dropped(link));
                 }
                 Outgoing::Gossip { .. } if self.loss > 0.0 && self.rng.random_bool(self.loss) => {
                     return;

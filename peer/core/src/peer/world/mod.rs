@@ -263,7 +263,8 @@ impl World {
         node.plan();
         for (link, arrival) in std::mem::take(&mut node.unread) {
             self.serial += 1;
-            (self.queue).insert((self.now, self.serial), (at, link, arrival));
+            self.queue
+                .insert((self.now, self.serial), (at, link, arrival));
         }
     }
 
@@ -314,7 +315,8 @@ impl World {
         } = &mut self.nodes[at];
         peer.advance(now, &Plain);
         if *has_only_list {
-            (peer.members).advance(now.mono, &peer.mesh.member_neighbors());
+            peer.members
+                .advance(now.mono, &peer.mesh.member_neighbors());
             peer.release_early(now.mono, &Plain);
             peer.step = Step::Directs;
         }

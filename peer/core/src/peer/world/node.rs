@@ -281,7 +281,10 @@ impl Node {
         payload: &[u8],
     ) -> Signed {
         let time_ms = self.clocks(now).wall_ms;
-        let signed = (self.peer.signer).sign_in(time_ms, order, kind, Content::Binary, payload);
+        let signed = self
+            .peer
+            .signer
+            .sign_in(time_ms, order, kind, Content::Binary, payload);
         signed.unwrap()
     }
 

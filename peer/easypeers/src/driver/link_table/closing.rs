@@ -166,7 +166,9 @@ impl LinkTable {
     /// time is up. Returns the action that tells the mesh.
     pub(in crate::driver) fn next_ended(&mut self, now: Mono, mesh: &Mesh) -> Option<Action> {
         let (&link, _) = self.links.iter().find(|(id, entry)| {
-            (entry.lingers_until).is_some_and(|until| now >= until || !mesh.has_link(**id))
+            entry
+                .lingers_until
+                .is_some_and(|until| now >= until || !mesh.has_link(**id))
         })?;
         self.links.remove(&link);
         Some(Action::Mesh(Input::LinkClosed(link)))

@@ -45,12 +45,15 @@ impl Membership {
                 self.tell_signal(input);
             }
             Action::OpenLink { attempt, link } => {
-                (self.io.links).open(Cause::Attempt(attempt), *link, self.dialer.extras());
+                self.io
+                    .links
+                    .open(Cause::Attempt(attempt), *link, self.dialer.extras());
             }
             Action::Watch(link, origin, outbox) => {
                 // Of two links to one peer, the mesh keeps the one with the higher ordinal.
                 self.peer.set_next_ordinal(origin.ordinal);
-                (self.successors).watch(self.clock.now(), link, origin, outbox);
+                self.successors
+                    .watch(self.clock.now(), link, origin, outbox);
             }
             Action::Broken(link) => self.successors.on_broken(link),
             Action::Ended(link) => self.peer.on_connection_ended(link),

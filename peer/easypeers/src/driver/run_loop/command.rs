@@ -27,7 +27,8 @@ impl Membership {
                 reply,
             } => {
                 let call = self.calls.add(Caller::Broadcast(reply));
-                (self.peer).broadcast(now, None, content::of(data), options.latest, call);
+                self.peer
+                    .broadcast(now, None, content::of(data), options.latest, call);
             }
             Command::Publish {
                 stream,
@@ -36,7 +37,8 @@ impl Membership {
                 reply,
             } => {
                 let call = self.calls.add(Caller::Broadcast(reply));
-                (self.peer).broadcast(now, Some(stream), (Content::Binary, item), latest, call);
+                self.peer
+                    .broadcast(now, Some(stream), (Content::Binary, item), latest, call);
                 if self.peer.lacks_channels() {
                     self.tell_status();
                 }
@@ -50,7 +52,8 @@ impl Membership {
                 }
             }
             Command::FlushDirect { reply } => {
-                (self.peer).flush_directs(self.calls.add(Caller::Flush(reply)));
+                self.peer
+                    .flush_directs(self.calls.add(Caller::Flush(reply)));
             }
             Command::Direct {
                 to,
@@ -188,7 +191,8 @@ impl Membership {
             }
         }
         let call = self.calls.add(Caller::Direct(reply));
-        (self.peer).send_to(self.clock.both(), to, content::of(data), call);
+        self.peer
+            .send_to(self.clock.both(), to, content::of(data), call);
     }
 
     /// Whether this is the peer's current address, or the one that its identity gives.

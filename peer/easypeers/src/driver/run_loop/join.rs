@@ -166,7 +166,9 @@ impl Membership {
                 handled,
             },
         };
-        (membership.peer).set_hosting(options.can_host, options.host_timeout);
+        membership
+            .peer
+            .set_hosting(options.can_host, options.host_timeout);
         if membership.account.is_some() {
             membership.peer.require_passes();
             membership.on_pass_news();

@@ -49,8 +49,10 @@ impl Membership {
     /// Commands stay queued meanwhile, because they are meant for the next membership.
     pub(super) async fn finish_sends(&mut self) {
         let ((reply, broadcasts), (caller, directs)) = (oneshot::channel(), oneshot::channel());
-        (self.peer).flush(self.clock.both(), self.calls.add(Caller::Flush(reply)));
-        (self.peer).flush_directs(self.calls.add(Caller::Flush(caller)));
+        self.peer
+            .flush(self.clock.both(), self.calls.add(Caller::Flush(reply)));
+        self.peer
+            .flush_directs(self.calls.add(Caller::Flush(caller)));
         let wait = async move {
             rt::timeout(REJOIN_FLUSH_TIMEOUT, async {
                 tokio::join!(broadcasts, directs)

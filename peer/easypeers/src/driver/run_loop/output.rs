@@ -68,7 +68,9 @@ impl Membership {
                 }
             }
             Output::Datagram(link, frame) => {
-                (self.io.links).send_datagram(link, frames::encode(&frame.into()));
+                self.io
+                    .links
+                    .send_datagram(link, frames::encode(&frame.into()));
             }
             Output::Release(link) => self.io.links.release(link),
             Output::Close(link, None, CloseReason::Unanswered) => {
@@ -128,7 +130,8 @@ impl Membership {
                 if let Some((id, refusal)) =
                     self.handlers.start(from, members, &item, &self.io.shared)
                 {
-                    (self.peer).respond(self.clock.both(), (from, id), Some(refusal));
+                    self.peer
+                        .respond(self.clock.both(), (from, id), Some(refusal));
                 }
             }
             Output::StopHandler(from, id) => self.handlers.stop(from, id),

@@ -21,7 +21,9 @@ impl Membership {
             .new_status(links, self.peer.mesh().max_peers(), remark)
         {
             self.write_view();
-            (self.io.report).warn_of_lost_trackers(self.trackers.are_used());
+            self.io
+                .report
+                .warn_of_lost_trackers(self.trackers.are_used());
             self.io.report.tell(Event::State(status));
         }
     }

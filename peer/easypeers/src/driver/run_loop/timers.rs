@@ -62,7 +62,8 @@ impl Membership {
         self.adjust_link_target();
         self.peer.advance(self.clock.both(), &self.io);
         self.settle();
-        (self.successors).advance(now, &self.peer, self.trackers.are_used());
+        self.successors
+            .advance(now, &self.peer, self.trackers.are_used());
         self.io.shared.lock().is_partial = self.peer.members().is_partial();
         self.io.shared.lock().queued_bytes = self.peer.queued_bytes();
         if self.io.report.set_out_of_reach(self.peer.out_of_reach()) {
@@ -70,9 +71,10 @@ impl Membership {
         }
         // Reconnect to trackers quickly if the room depends on this peer, or if it has lost
         // members.
-        (self.trackers).set_eager(self.peer.speaks_for_room() || self.peer.is_cut_off());
+        self.trackers
+            .set_eager(self.peer.speaks_for_room() || self.peer.is_cut_off());
         // Subscribe to changes at the trackers that store our persistent documents.
-        (self.trackers).follow(&self.io.shared.states.lock().stores);
+        self.trackers.follow(&self.io.shared.states.lock().stores);
         if self.io.report.is_due(now) {
             self.write_view();
         }
@@ -84,7 +86,9 @@ impl Membership {
         let (mesh, listed) = (self.peer.mesh(), self.peer.members().digest().count);
         let (current, links) = (mesh.max_peers(), self.io.links.count(mesh));
         let room = mesh.swarm_size().max(listed as usize);
-        let target = (self.max_peers).unwrap_or_else(|| next_target(current, links, room));
+        let target = self
+            .max_peers
+            .unwrap_or_else(|| next_target(current, links, room));
         if target != current {
             self.tell_mesh(Input::SetMaxPeers(target));
             self.settle();

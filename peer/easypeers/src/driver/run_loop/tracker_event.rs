@@ -69,7 +69,8 @@ impl Membership {
             }
             TrackerEvent::Gone(_, peers) => self.peer.on_gone(self.clock.both(), &peers),
             TrackerEvent::Due(tracker) => {
-                (self.peer).on_announce_due(self.clock.both(), tracker, &self.io);
+                self.peer
+                    .on_announce_due(self.clock.both(), tracker, &self.io);
             }
             TrackerEvent::Announced {
                 tracker,
@@ -84,7 +85,8 @@ impl Membership {
                 // The tracker protocol counts seeders and leechers. Their sum is the size of the
                 // room.
                 let size = complete.saturating_add(incomplete) as usize;
-                (self.peer).on_swarm_size(self.clock.both(), tracker, size, &self.io);
+                self.peer
+                    .on_swarm_size(self.clock.both(), tracker, size, &self.io);
                 self.tell_trackers_need();
             }
             TrackerEvent::Offer {

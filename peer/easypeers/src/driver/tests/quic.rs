@@ -264,7 +264,10 @@ async fn the_receipt_of_a_peer_that_closes_at_once_arrives() {
     let mut pair = Pair::new().await;
     pair.warm_up().await;
     pair.quic.lose_each.store(7, Relaxed);
-    let sending = (pair.alice.handle).send_to(pair.bob.handle.address(), vec![7; 100_000]);
+    let sending = pair
+        .alice
+        .handle
+        .send_to(pair.bob.handle.address(), vec![7; 100_000]);
     let closing = async {
         pair.bob.message().await;
         pair.bob.handle.close().await;

@@ -73,7 +73,9 @@ async fn read(channel: &Datagrams, ends: &Ends) {
     while let Some((bytes, unread)) = channel.recv().await {
         ends.traffic.received.add(bytes.len());
         let is_taken = takes(&mut allowance, clock.now(), &bytes);
-        (ends.traffic.datagrams_refused).add(unread + usize::from(!is_taken));
+        ends.traffic
+            .datagrams_refused
+            .add(unread + usize::from(!is_taken));
         if is_taken {
             ends.tell(FromLink::Frame(bytes)).await;
         }

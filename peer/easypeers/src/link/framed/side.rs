@@ -169,7 +169,8 @@ impl Drop for Sending<'_> {
     fn drop(&mut self) {
         // A source's frames in the quick lane are always older than its frames in the bulk lane.
         let [quick, bulk] = std::mem::take(&mut self.lanes);
-        (self.outbox).restore(quick.frames.into_iter().chain(bulk.frames));
+        self.outbox
+            .restore(quick.frames.into_iter().chain(bulk.frames));
     }
 }
 

@@ -114,7 +114,8 @@ impl SideChannel {
         if is_for_loop {
             self.side.ends.tell(event).await;
         }
-        (self.arrived).send_modify(|frames| *frames += u64::from(is_frame));
+        self.arrived
+            .send_modify(|frames| *frames += u64::from(is_frame));
     }
 
     /// Handles a frame if it concerns the side channel, and returns whether the driver must get the

@@ -50,8 +50,8 @@ impl Throttle {
     /// long to pause reading, which is zero within the rates.
     pub(super) fn charge(&mut self, frames: f32, bytes: usize) -> Duration {
         let now = self.clock.now();
-        let frames = (self.frames).charge(now, self.limits.link_frames, frames);
-        let bytes = (self.bytes).charge(now, self.limits.link_bytes, bytes as f32);
+        let frames = self.frames.charge(now, self.limits.link_frames, frames);
+        let bytes = self.bytes.charge(now, self.limits.link_bytes, bytes as f32);
         frames.max(bytes)
     }
 }

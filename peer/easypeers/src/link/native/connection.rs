@@ -226,7 +226,9 @@ impl Connection {
     /// Records that the data channel is open, and starts the regular ICE checks (see `heartbeat`).
     /// We send them if we made the offer, or if the remote peer is a browser.
     pub(super) fn set_open(&self, terms: &Terms) {
-        (self.setup.heartbeat).start(terms.is_browser() || terms.role == Role::Offerer);
+        self.setup
+            .heartbeat
+            .start(terms.is_browser() || terms.role == Role::Offerer);
         self.setup.is_open.store(true, Ordering::Relaxed);
     }
 

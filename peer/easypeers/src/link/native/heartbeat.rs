@@ -100,7 +100,9 @@ impl Heartbeat {
 
     /// Whether to send this packet. Returns false for an ICE check that is not due yet.
     pub(super) fn lets_pass(&self, transmit: &Transmit<'_>) -> bool {
-        let is_single = (transmit.segment_size).is_none_or(|size| size >= transmit.contents.len());
+        let is_single = transmit
+            .segment_size
+            .is_none_or(|size| size >= transmit.contents.len());
         let mut beats = self.lock();
         let Some(beats) = beats.as_mut() else {
             return true;

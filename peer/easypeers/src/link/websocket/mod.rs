@@ -90,7 +90,8 @@ impl State {
     }
 
     fn push(&mut self, bytes: &[u8], wants_ack: bool) {
-        (self.outgoing).push_back(Record::Data { bytes, wants_ack }.encode());
+        self.outgoing
+            .push_back(Record::Data { bytes, wants_ack }.encode());
     }
 }
 

@@ -54,7 +54,9 @@ pub enum Verdict {
 
 /// Runs all checks for a peer of `topic`.
 pub async fn examine(topic: &str, options: &Options) -> Vec<Finding> {
-    let swarm = (options.identifier).unwrap_or_else(|| InfoHash::of_topic(topic));
+    let swarm = options
+        .identifier
+        .unwrap_or_else(|| InfoHash::of_topic(topic));
     let visits = options.trackers.iter().map(|url| visit::visit(url, swarm));
     let visits = join_all(visits).await;
     let reached: Vec<_> = (options.trackers.iter().zip(&visits))

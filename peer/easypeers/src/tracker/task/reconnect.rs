@@ -169,7 +169,8 @@ impl Task {
                     self.connect_time = took;
                     Some(0)
                 }
-                Err(_) => (self.timeouts)
+                Err(_) => self
+                    .timeouts
                     .map(|count| count.saturating_add(1) * u32::from(took >= connect_timeout)),
             };
             if let Err(ended) = connected {

@@ -61,7 +61,9 @@ impl Sender {
             if expiry.is_none() && state.node().is_none() {
                 return None;
             }
-            let account = (self.account).get_or_insert_with(|| Arc::new(connection.new_account()));
+            let account = self
+                .account
+                .get_or_insert_with(|| Arc::new(connection.new_account()));
             let waiting = Waiting {
                 text: text.into(),
                 from: self.name,
@@ -146,7 +148,10 @@ pub(crate) async fn expire(state: Arc<TrackerState>) {
         let now_ms = state.clock.now_ms();
         let (expired, next_ms) = state.directory().expire(now_ms);
         for messages in expired {
-            (state.metrics.signals_dropped).add(SignalDropped::NoReceiver, messages.len());
+            state
+                .metrics
+                .signals_dropped
+                .add(SignalDropped::NoReceiver, messages.len());
             let mut told = HashSet::new();
             for message in &messages {
                 let Some(expiry) = &message.expiry else {

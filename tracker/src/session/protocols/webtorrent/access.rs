@@ -19,7 +19,8 @@ impl Session {
         if !is_granted {
             let text = TOKEN_FOR_ANOTHER_ROOM;
             let target = Target::announce(info_hash);
-            (self.state).refuse(connection, target, Refused::Token, text.into());
+            self.state
+                .refuse(connection, target, Refused::Token, text.into());
         }
         is_granted
     }

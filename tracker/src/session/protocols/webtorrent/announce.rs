@@ -306,7 +306,7 @@ impl Session {
             }
             let dead = Some(owner);
             let request = Request { dead, ..*request };
-            let taken = (self.state.swarms).announce(&request, &mut Choices, chosen);
+            let taken = self.state.swarms.announce(&request, &mut Choices, chosen);
             if matches!(taken, Outcome::Accepted { .. }) {
                 self.state.metrics.peer_ids_taken_over.inc();
                 // Close the dead connection, so that answers to its offers go to the new one.
@@ -326,7 +326,9 @@ impl Session {
                 // Only a connection's latest few ids in a swarm receive offers. An older one
                 // becomes *spare*.
                 if let Some(spare) = self.client.add_peer(info_hash, peer_id) {
-                    (self.state.swarms).set_spare(&info_hash, &spare, connection, true);
+                    self.state
+                        .swarms
+                        .set_spare(&info_hash, &spare, connection, true);
                 }
                 let after = self.client.peer_count();
                 if joined {
@@ -358,7 +360,8 @@ impl Session {
             Outcome::TooManySwarms(_) => (Refused::SwarmLimit, "tracker is full: too many swarms"),
         };
         let target = Target::announce(info_hash);
-        (self.state).refuse(connection, target, refused, reason.into());
+        self.state
+            .refuse(connection, target, refused, reason.into());
         None
     }
 

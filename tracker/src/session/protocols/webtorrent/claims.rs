@@ -86,7 +86,8 @@ impl Session {
             Claim::Alive => {
                 let text = PEER_ID_IN_USE;
                 let target = Target::announce(peer.0);
-                (self.state).refuse(connection, target, Refused::PeerIdInUse, text.into());
+                self.state
+                    .refuse(connection, target, Refused::PeerIdInUse, text.into());
                 false
             }
         }
@@ -129,7 +130,8 @@ impl Session {
         let target = Target::announce(claim.peer.0);
         if !self.client.hold(claim) {
             let text = "too many announces wait for peer ids that are in use";
-            (self.state).refuse(connection, target, Refused::ClaimLimit, text.into());
+            self.state
+                .refuse(connection, target, Refused::ClaimLimit, text.into());
         } else if self.tick.is_none() {
             self.tick = Some(Box::pin(sleep(CLAIM_POLL_INTERVAL)));
             // The task must poll the new timer.

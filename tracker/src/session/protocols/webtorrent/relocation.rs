@@ -50,11 +50,13 @@ impl Session {
                 known_only: false,
                 dead: None,
             };
-            (state.swarms).announce(&request, &mut Choices, &mut Vec::new());
+            state
+                .swarms
+                .announce(&request, &mut Choices, &mut Vec::new());
             // Only a connection's latest few ids in a swarm receive offers, and its older ids are
             // *spare*. The swarm forgot that mark when the peer left, so it has to be set again.
             if let Some(spare) = self.client.add_peer(info_hash, peer_id) {
-                (state.swarms).set_spare(&info_hash, &spare, connection, true);
+                state.swarms.set_spare(&info_hash, &spare, connection, true);
             }
             state.counts_changed(connection.key(info_hash));
         }

@@ -124,11 +124,11 @@ impl TrackerState {
         drawn.in_room(swarm, |_| ())?;
         let queued = self.members(drawn.key(swarm), from, None)?.into_iter();
         let queued = queued.filter_map(|member| {
-            let position = (member.1).in_room(swarm, |room| room.position(from))?;
+            let position = member.1.in_room(swarm, |room| room.position(from))?;
             Some((position, member))
         });
         let (_, member) = queued.min_by_key(|(position, _)| *position)?;
-        (member.1).in_room(swarm, |room| room.on_offer(from, now_ms));
+        member.1.in_room(swarm, |room| room.on_offer(from, now_ms));
         Some(member)
     }
 
@@ -146,7 +146,8 @@ impl TrackerState {
             return None;
         }
         let mut members = Vec::with_capacity(here);
-        (self.swarms).choose(&key, &except, false, here, &mut Choices, &mut members);
+        self.swarms
+            .choose(&key, &except, false, here, &mut Choices, &mut members);
         Some(members)
     }
 }

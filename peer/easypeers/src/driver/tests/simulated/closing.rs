@@ -105,7 +105,7 @@ async fn close_a_busy_service(seed: u64) {
             .await
             .is_ok()
     };
-    let send_file = async || match (service.peer).send_file_from(
+    let send_file = async || match service.peer.send_file_from(
         client.peer.address(),
         "a",
         30_000,

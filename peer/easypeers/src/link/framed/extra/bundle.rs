@@ -184,7 +184,8 @@ impl<'a> Bundle<'a> {
                 self.offers.push(Some(offer));
             }
             Step::Answered(number, Some(answer)) => {
-                (self.neighbor).signal(ExtraStep::Answer, number, answer.sdp());
+                self.neighbor
+                    .signal(ExtraStep::Answer, number, answer.sdp());
                 self.start(async move { opened(answer.open().await.ok()) });
             }
             Step::Answered(number, None) => {

@@ -143,7 +143,8 @@ impl Neighbor {
             self.report(taken, 0, progress.probe);
         }
         if let Some(sent) = progress.echo.checked_sub(1) {
-            (self.pace).on_echo(self.clock.now(), Duration::from_millis(sent), kept);
+            self.pace
+                .on_echo(self.clock.now(), Duration::from_millis(sent), kept);
         }
     }
 

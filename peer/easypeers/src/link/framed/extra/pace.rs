@@ -310,7 +310,8 @@ mod tests {
                 let rate = (used * line.each).min(line.all);
                 let queue = if rate == line.all { line.queue } else { 0 };
                 self.echo(50 + queue, INITIAL_WINDOW);
-                (self.pace).on_confirmed(self.now, rate * 50, line.is_waiting, line.opens);
+                self.pace
+                    .on_confirmed(self.now, rate * 50, line.is_waiting, line.opens);
                 used
             };
             (0..seconds * 20).map(tick).collect()

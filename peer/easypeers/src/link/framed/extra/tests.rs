@@ -72,7 +72,9 @@ impl End {
             let mut frame = [&[Direct::KIND][..], &self.sent.to_be_bytes()].concat();
             frame.resize(*length, 7);
             self.sent += 1;
-            let dropped = (self.outbox).push(Class::Control, Some([1; 20]), frame.into());
+            let dropped = self
+                .outbox
+                .push(Class::Control, Some([1; 20]), frame.into());
             assert_eq!(dropped, 0);
         }
         while to.got < self.sent {
@@ -229,7 +231,9 @@ async fn a_round_that_one_side_ends_loses_nothing_and_another_follows() {
     let ([mut offerer, mut answerer], _link) = pair(PeerKind::Browser, EXTRA, unchanged).await;
     offerer.warm_up(&mut answerer).await;
     // An answer to no offer.
-    (answerer.outbox).push_signal(encode(&Extra::new(ExtraStep::Answer, 0, 99, "").into()));
+    answerer
+        .outbox
+        .push_signal(encode(&Extra::new(ExtraStep::Answer, 0, 99, "").into()));
     while offerer
         .transfer(&mut answerer, &[LARGE_FRAME_BYTES; 16])
         .await

@@ -143,7 +143,8 @@ impl Controller for Tolerant {
         bytes: u64,
         largest: u64,
     ) {
-        (self.bbr).on_congestion_event(now, sent, is_persistent, is_ecn, bytes, largest);
+        self.bbr
+            .on_congestion_event(now, sent, is_persistent, is_ecn, bytes, largest);
     }
 
     fn on_spurious_congestion_event(&mut self) {

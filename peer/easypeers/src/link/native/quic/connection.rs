@@ -197,7 +197,10 @@ impl Connection {
                 call = Some(Call(datagram));
                 continue;
             }
-            match (self.endpoint).handle(now, from, None, datagram, &mut Vec::new()) {
+            match self
+                .endpoint
+                .handle(now, from, None, datagram, &mut Vec::new())
+            {
                 Some(DatagramEvent::ConnectionEvent(_, event)) => self.state.handle_event(event),
                 Some(DatagramEvent::NewConnection(second)) => self.endpoint.ignore(second),
                 // No reset is sent, because the packet may be for another link between the same two
@@ -231,7 +234,7 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         if !self.state.is_closed() {
-            (self.state).close(now(), VarInt::from_u32(0), Bytes::new());
+            self.state.close(now(), VarInt::from_u32(0), Bytes::new());
         }
         self.transmit();
     }

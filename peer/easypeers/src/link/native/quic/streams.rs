@@ -153,7 +153,8 @@ impl<'a> Streams<'a> {
             self.told = self.confirmed;
             self.confirmations.rest = lanes::encode_counts(self.told).into();
         }
-        (self.confirmations).flush(&mut self.connection, 2 * u64::from(CONNECTION_WINDOW))?;
+        self.confirmations
+            .flush(&mut self.connection, 2 * u64::from(CONNECTION_WINDOW))?;
         self.connection.turn(self.link).await.map(drop)
     }
 }

@@ -145,7 +145,10 @@ impl Activity {
 
 /// Sends a file of 1.5 MB.
 pub(super) fn upload(from: &Device, to: &Device) -> Transfer {
-    let send = || (from.peer).send_file_from(to.peer.address(), "zeros", 1_500_000, Zeros);
+    let send = || {
+        from.peer
+            .send_file_from(to.peer.address(), "zeros", 1_500_000, Zeros)
+    };
     from.process.call(send).unwrap()
 }
 

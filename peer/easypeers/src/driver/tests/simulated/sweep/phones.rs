@@ -180,7 +180,7 @@ fn a_file_goes_on_after_either_side_was_away_for_ten_seconds() {
             };
             let mut scenario = room.with(APP_SWITCH, victim, 10_000);
             scenario.mishaps[0].at_ms = 3000;
-            (scenario.mishaps).push(Mishap::new(Kind::Upload, vec![0], 0));
+            scenario.mishaps.push(Mishap::new(Kind::Upload, vec![0], 0));
             assert!(check(&scenario).has_uploaded, "{scenario:?}");
         }
     }

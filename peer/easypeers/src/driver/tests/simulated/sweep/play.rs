@@ -167,7 +167,8 @@ impl Play {
 
     async fn take_step(&mut self, step: Step, mishap: &Mishap, partition: u8) {
         let room = &mut self.room;
-        (room.trace).note(&format!("{step:?} {:?} {:?}", mishap.victims, mishap.kind));
+        room.trace
+            .note(&format!("{step:?} {:?} {:?}", mishap.victims, mishap.kind));
         match (step, mishap.kind) {
             (Step::Begin, Kind::TrackerRestart) => {
                 let tracker = Arc::clone(&room.trackers[0]);
@@ -184,7 +185,8 @@ impl Play {
                 (Step::Begin, Kind::Upload) => {
                     let receiver = &room.devices[(number + 1) % room.devices.len()];
                     let transfer = activity::upload(device, receiver);
-                    (self.uploads).push(tokio::spawn(async move { transfer.done().await.is_ok() }));
+                    self.uploads
+                        .push(tokio::spawn(async move { transfer.done().await.is_ok() }));
                 }
                 (Step::End, Kind::Crash) => {
                     room.crashed.push(room.devices.remove(number));
@@ -277,7 +279,8 @@ pub(super) async fn play(scenario: &Scenario, know_mishaps: bool) -> Outcome {
     let (room, mishaps) = (Room::open(scenario.room).await, &scenario.mishaps);
     let _log = std::env::var("SCENARIO_LOG").is_ok().then(|| {
         for device in &room.devices {
-            (room.trace).note(&format!("{} is {}", device.number, device.peer.address()));
+            room.trace
+                .note(&format!("{} is {}", device.number, device.peer.address()));
         }
         let trace = room.trace.clone();
         let logger = tracing_subscriber::fmt().with_max_level(tracing::Level::DEBUG);

@@ -70,7 +70,8 @@ impl Device {
     pub(super) fn say(&self, line: &str) -> impl Future<Output = bool> + use<> {
         let (peer, line) = (self.peer.clone(), line.to_owned());
         self.seen().lines.insert(line.clone());
-        (self.process).run(async move { peer.send(line).await.is_ok() })
+        self.process
+            .run(async move { peer.send(line).await.is_ok() })
     }
 
     /// Keeps asking the host until it has answered.
@@ -287,7 +288,8 @@ impl Room {
                 }
                 Event::Leave(member) => {
                     seen.members.remove(&member.address);
-                    (seen.leaves).push((number_of(member.address), Instant::now()));
+                    seen.leaves
+                        .push((number_of(member.address), Instant::now()));
                     format!("drops {}", number_of(member.address))
                 }
                 Event::Host(host) => {

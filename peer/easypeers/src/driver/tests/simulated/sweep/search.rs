@@ -261,7 +261,9 @@ fn a_failure_shrinks_to_its_cause() {
         ..Setup::new(4)
     };
     let mut scenario = room.with(Kind::Partition, 0, 60_000);
-    (scenario.mishaps).push(Mishap::new(Kind::CutSockets, vec![1], 0));
+    scenario
+        .mishaps
+        .push(Mishap::new(Kind::CutSockets, vec![1], 0));
     let has_two_hosts = |scenario: &Scenario| {
         let outcome = simulate(|| play::play(scenario, false));
         outcome.broken.contains_key(&Promise::OneHost)
