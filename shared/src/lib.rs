@@ -18,7 +18,8 @@
 //! - `bencode`: reads and writes bencode.
 //! - `crypto`: identities, authentication of links, and signed and encrypted messages.
 //! - `nickname`: readable names for peers, such as "Teal Otter".
-//! - `wire`: the bytes on a link between two peers.
+//! - `wire`: the bytes on a *link*, which is a connection between two peers, who are then
+//!   *neighbours*. A *frame* is one message on a link.
 
 #[cfg(feature = "peer")]
 pub mod bencode;

@@ -1,7 +1,14 @@
 //! The core of an Easypeers peer as pure state machines. There are no sockets, tasks or clocks
 //! here: inputs and the time go in, outputs come out, and the same inputs give the same outputs.
 //!
-//! The code that runs these state machines and does their I/O is called the *driver*.
+//! These words have one meaning in the whole crate:
+//!
+//! - The *driver* is the code that runs these state machines, and does their I/O and cryptography.
+//! - A *member* is any peer in the room. A *link* is a connection to a member, which is then a
+//!   *neighbour*. A *frame* is one protocol message on a link.
+//! - A *pass* is a statement, signed by the application's backend, that a peer belongs to a user.
+//!
+//! The modules are:
 //!
 //! - [`peer`]: combines the modules below into a whole peer.
 //! - [`mesh`]: a peer's links to other peers and the forwarding of messages, composed of

@@ -1,10 +1,9 @@
 //! The *mesh* decides which members this peer is linked to, and which messages it forwards to whom.
-//! A *link* is a connection to another peer, which is then a *neighbour*.
 //!
-//! This is a state machine without I/O, which a *driver* runs. [`Input`]s and the time go in
-//! through [`Mesh::handle`], [`Output`]s come out of [`Mesh::poll_output`] until there are no more,
-//! and [`Mesh::poll_timeout`] says when [`Input::Timeout`] is due. There is no socket, no clock and
-//! no randomness other than a seeded generator, so the same inputs give the same outputs.
+//! This is a state machine without I/O, which a driver runs. [`Input`]s and the time go in through
+//! [`Mesh::handle`], [`Output`]s come out of [`Mesh::poll_output`] until there are no more, and
+//! [`Mesh::poll_timeout`] says when [`Input::Timeout`] is due. There is no socket, no clock and no
+//! randomness other than a seeded generator, so the same inputs give the same outputs.
 //!
 //! The driver does all cryptographic checks. A link's peer has proven its keys before
 //! [`Input::LinkAdmitted`], and a broadcast's signature has been verified before [`Input::Gossip`].
@@ -279,7 +278,8 @@ impl Mesh {
                 self.neighbors_input(now, neighbors::Input::Pong(link, pong));
                 self.broadcast_input(now, broadcast::Input::Answered(link, pong.token));
             }
-            // The driver's link has handled these frames, which are only charged to the budget here.
+            // The driver's link has handled these frames, which are only charged to the budget
+            // here.
             Frame::Capabilities(_) | Frame::Extra(_) => {}
             // A datagram may overtake the NEIGHBOR frame that brings its link up.
             Frame::Latest(_) if !self.neighbors.is_up(link) => {}

@@ -1,10 +1,10 @@
 //! The basic types that the parts of the mesh share: the ids of links, signed broadcasts, and the
 //! priorities of frames.
 //!
-//! The mesh never looks inside a payload and never checks a signature. Its *driver*, the code that
-//! runs it, does both, and hands over only the messages that have passed. It may defer the check of
-//! a message that comes directly from its author, until that message is forwarded. An *envelope* is
-//! the wire format of a signed message.
+//! The mesh never looks inside a payload and never checks a signature. Its driver does both, and
+//! hands over only the messages that have passed. It may defer the check of a message that comes
+//! directly from its author, until that message is forwarded. An *envelope* is the wire format of a
+//! signed message.
 
 use std::sync::Arc;
 

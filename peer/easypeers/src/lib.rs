@@ -1,8 +1,9 @@
 //! Peer-to-peer rooms over WebRTC, with messages, requests, shared state and file transfer.
 //!
 //! Peers that use the same *topic* form a *room*. A server called the *tracker* introduces them to
-//! each other, and they then connect directly. Each peer keeps a few links, six by default, and
-//! passes messages on for the others, so the mesh scales beyond what connecting every pair allows.
+//! each other, and they then connect directly. Such a connection is a *link*, and the peer at its
+//! other end is a *neighbour*. Each peer keeps a few links, six by default, and passes messages on
+//! for the others, so the mesh scales beyond what connecting every pair allows.
 //! All traffic is end-to-end encrypted. The crate runs natively and in browsers, and its peers
 //! share rooms with those of the npm package `easypeers`.
 //!

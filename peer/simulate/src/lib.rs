@@ -6,7 +6,8 @@
 //!
 //! A scenario has timed *steps*, such as killing peers, and *bars*, which are limits for the
 //! measured values. A peer's *turn* is its handling of one event. The *driver* is the code that
-//! does I/O for the protocol code, and the simulator replaces it.
+//! does I/O for the protocol code, and the simulator replaces it. A *link* is a connection between
+//! two peers, and a *frame* is one protocol message on it.
 //!
 //! The parts, each of which uses only those below it:
 //!

@@ -1,7 +1,7 @@
 //! The format of the simulator's scenarios, which are the TOML files in `peer/simulate/scenarios`.
 //!
 //! A scenario has *steps*, which are timed actions such as killing peers, and *bars*, which are
-//! limits for the measured values. A *link* is a connection between two peers.
+//! limits for the measured values.
 
 use serde::Deserialize;
 

@@ -19,8 +19,8 @@ use crate::crypto::topic::MAC_LEN;
 pub(crate) const NONCE_LEN: usize = 32;
 /// Length of the SHA-256 fingerprint of a DTLS certificate in bytes.
 pub(crate) const FINGERPRINT_LEN: usize = 32;
-/// The version of the peer protocol. Peers link only if they have the same one. It is part of the transcript, so nobody in between can
-/// downgrade it.
+/// The version of the peer protocol. Peers link only if they have the same one. It is part of the
+/// transcript, so nobody in between can downgrade it.
 pub(crate) const WIRE_VERSION: u8 = 3;
 
 const LABEL: &[u8; 16] = b"easypeers/2 auth";

@@ -1,5 +1,5 @@
-//! Keys, proofs and signed messages of the peer protocol. A *link* is a connection between two
-//! peers, and a *swarm* is the set of peers in one room.
+//! Keys, proofs and signed messages of the peer protocol. A *swarm* is the set of peers in one
+//! room.
 //!
 //! The code is pure: randomness is passed in as byte arrays, and time as a number.
 //!

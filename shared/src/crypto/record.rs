@@ -2,7 +2,7 @@
 //! room or has left it, with its name and profile.
 //!
 //! Records are versioned by their *incarnation*. A *proof* is the edit key's signature, which shows
-//! that the member may write. A *pass* is a JWT with which the application's backend admits it.
+//! that the member may write.
 //!
 //! | field | bytes |
 //! | --- | --- |

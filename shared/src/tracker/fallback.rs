@@ -1,5 +1,5 @@
 //! The messages between a peer and a tracker for the WebSocket fallback. Where WebRTC cannot
-//! connect two peers, a tracker relays data between their WebSockets, which then form a *link*.
+//! connect two peers, a tracker relays data between their WebSockets, which then form a link.
 //!
 //! A client adds `"fallback":true` to an announce. If the tracker would carry links for this client
 //! and infohash, it adds `"fallback":"<16 hex digits>"` to the response. The digits name the

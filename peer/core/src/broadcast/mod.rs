@@ -8,8 +8,7 @@
 //!
 //! # Terms
 //!
-//! - The *author* of a message is the member that signed it. A *neighbour* is a member to which we
-//!   have a link.
+//! - The *author* of a message is the member that signed it.
 //! - To *push* a message is to send it unrequested. To *flood* it is to push it to all neighbours.
 //! - An *eager* link belongs to the tree (`crate::tree`) or was added to it with GRAFT, which PRUNE
 //!   undoes. Messages are pushed along eager links.

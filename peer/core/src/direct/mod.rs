@@ -4,11 +4,10 @@
 //! the [`Mesh`](crate::mesh::Mesh).
 //!
 //! A message is split into parts of [`PART`] bytes, and each part gets the next sequence number for
-//! its receiver. If the receiver is a neighbour, the parts travel in DIRECT
-//! frames, since the link already encrypts them and authenticates their sender. For any other member
-//! they are *sealed*, that is, signed and end-to-end encrypted, and routed by the mesh. Both paths
-//! use the same sequence numbers, so a part can switch paths without arriving twice or out of
-//! order.
+//! its receiver. If the receiver is a neighbour, the parts travel in DIRECT frames, since the link
+//! already encrypts them and authenticates their sender. For any other member they are *sealed*,
+//! that is, signed and end-to-end encrypted, and routed by the mesh. Both paths use the same
+//! sequence numbers, so a part can switch paths without arriving twice or out of order.
 //!
 //! A *stream* is a sequence of messages that stay in order. Stream 0 carries the application's
 //! plain messages, and channels and requests have their own streams.

@@ -21,7 +21,7 @@ pub(crate) struct Facts {
     pub(crate) is_candidate: bool,
     /// We have said goodbye.
     pub(crate) has_left: bool,
-    /// The room requires a *pass* (a proof of login), and we have no valid one.
+    /// The room requires a pass, and we have no valid one.
     pub(crate) lacks_pass: bool,
     /// How many other members are on the list.
     pub(crate) listed: usize,

@@ -1,6 +1,6 @@
 //! Keeps the list of a room's members, and the order in which they have entered.
 //!
-//! A member is linked to only a few others, its *neighbours*, and no server has the list. Yet every
+//! A member is linked to only a few others, its neighbours, and no server has the list. Yet every
 //! member has to learn who joins, leaves or crashes. This module spreads those changes by gossip,
 //! and sends nothing while nothing changes. It detects crashes with the suspicion mechanism of SWIM
 //! (Das, Gupta and Motivala, 2002).
@@ -47,10 +47,9 @@
 //! # Usage
 //!
 //! [`Members`] does no I/O, and runs next to the [`Mesh`](crate::mesh::Mesh). In each turn of its
-//! event loop, the *driver* (the code that does the I/O) passes frames to [`Members::on_frame`],
-//! calls [`Members::advance`], and drains [`Members::poll_output`]. These
-//! methods convert real time to the time of a private clock (`clock`), which runs slower while the
-//! room is overloaded, so all timeouts grow with the load.
+//! event loop, the driver passes frames to [`Members::on_frame`], calls [`Members::advance`], and
+//! drains [`Members::poll_output`]. These methods convert real time to the time of a private clock
+//! (`clock`), which runs slower while the room is overloaded, so all timeouts grow with the load.
 
 mod batches;
 mod clock;

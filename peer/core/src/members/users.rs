@@ -1,7 +1,6 @@
 //! Maps members to users in a room that requires passes.
 //!
-//! A *pass* is a statement, signed by the application's backend, that a peer address belongs to a
-//! user. Every *record* (a member's signed entry in the list) in such a room carries a pass.
+//! Every *record* (a member's signed entry in the list) in such a room carries a pass.
 //!
 //! Invariants: the list keeps a record, even as a tombstone, only while its pass is valid. A record
 //! has a *proof* that its member holds the edit key only if its pass grants the right to write.

@@ -1,11 +1,10 @@
 //! The settings, inputs, outputs and counters of the mesh, which manages a peer's links and
 //! forwards messages along them.
 //!
-//! The *driver* runs the mesh, and does its I/O and its cryptography. A *link* is a connection to
-//! another peer, which is then a *neighbour*. An *exchange* is the WebRTC offer and answer for a
-//! new link, relayed along existing links. A *sealed* message is an end-to-end encrypted direct
-//! message. A large broadcast is sent as a signed *manifest*, and its *pieces* are fetched
-//! afterwards.
+//! The driver runs the mesh, and does its I/O and its cryptography. An *exchange* is the WebRTC
+//! offer and answer for a new link, relayed along existing links. A *sealed* message is an
+//! end-to-end encrypted direct message. A large broadcast is sent as a signed *manifest*, and its
+//! *pieces* are fetched afterwards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -187,8 +186,8 @@ pub enum Output {
         /// The broadcast's priority in the send queue.
         class: Class,
     },
-    /// A neighbour has sent a frame about the member list, a direct message or a `latest` value. The
-    /// frame has been charged to its budget.
+    /// A neighbour has sent a frame about the member list, a direct message or a `latest` value.
+    /// The frame has been charged to its budget.
     Frame(Neighbor, Frame),
     /// Close a link.
     Close {

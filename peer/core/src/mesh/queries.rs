@@ -1,9 +1,9 @@
 //! The read-only methods of the mesh, with which the driver queries its links, broadcasts and
 //! counters.
 //!
-//! The *mesh* manages this peer's *links* (its connections to other peers) and forwards messages
-//! along them. The *driver* runs it and does its I/O. A link is *up* once both ends have accepted
-//! it. *Easypeers 1* is the older JavaScript library, whose peers prove no identity.
+//! The *mesh* manages this peer's links and forwards messages along them. A link is *up* once both
+//! ends have accepted it. *Easypeers 1* is the older JavaScript library, whose peers prove no
+//! identity.
 
 use std::sync::Arc;
 

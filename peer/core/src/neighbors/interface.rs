@@ -1,8 +1,7 @@
 //! The inputs and outputs of [`Neighbors`](super::Neighbors).
 //!
-//! `Neighbors` keeps the table of this peer's *links*, which are its connections to other peers
-//! (its *neighbours*). A *probe* is a PING that checks whether a silent neighbour is alive.
-//! *Easypeers 1* is the older JavaScript library.
+//! `Neighbors` keeps the table of this peer's links. A *probe* is a PING that checks whether a
+//! silent neighbour is alive. *Easypeers 1* is the older JavaScript library.
 
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! Keeps the table of this peer's links, and detects neighbours that have failed.
 //!
-//! A *link* is a connection to another peer, and that peer is a *neighbour*. A link is *admitted*
-//! once the other peer has proven its keys. Both ends then send a NEIGHBOR frame to accept the
-//! link, after which it is *up* and carries messages. The other parts of the mesh read this table,
-//! but do not change it.
+//! A link is *admitted* once the other peer has proven its keys. Both ends then send a NEIGHBOR
+//! frame to accept the link, after which it is *up* and carries messages. The other parts of the
+//! mesh read this table, but do not change it.
 //!
 //! A *member* is any peer in the room that speaks the current protocol. *Easypeers 1* (v1) is the
 //! older JavaScript library, whose peers have no keys and understand none of these frames.

@@ -6,8 +6,7 @@
 //! until there is a host.
 //!
 //! The application's direct messages are either *plain* (just text or bytes) or consist of *items*,
-//! the typed parts that channels, requests and files use. The *driver* is the platform code that
-//! runs the peer and does its I/O.
+//! the typed parts that channels, requests and files use.
 
 use std::time::Duration;
 

@@ -2,8 +2,8 @@
 //! application sees the member's `join` event first.
 //!
 //! A member gets on the list through its signed *record*. Normally only *items*, the typed parts of
-//! messages that channels and requests use, are held. In a room with *passes* (authentication),
-//! *plain* messages of text or bytes are held too, because the record proves which user sent them.
+//! messages that channels and requests use, are held. In a room with passes, *plain* messages of
+//! text or bytes are held too, because the record proves which user sent them.
 //!
 //! If the record does not arrive in time, the message is delivered without a `join`. In a room with
 //! passes, it is dropped instead.

@@ -1,7 +1,6 @@
 //! Enforces access control on links and messages.
 //!
-//! The application's `allow` and `block` apply in every room. A *pass* is a statement, signed by
-//! the application's backend, that a peer belongs to a user. A room that requires passes also has
+//! The application's `allow` and `block` apply in every room. A room that requires passes also has
 //! these rules:
 //!
 //! - A link comes up only after the other end has shown a valid pass, and closes when that pass

@@ -112,8 +112,8 @@ impl Peer {
             .filter(|source| self.host() == Some(source.0))?;
         let (_, heard_at) =
             (self.mesh.last_heard_from(host)).filter(|_| self.members.has_host_timeout(host))?;
-        // A reported member is removed after `REFUTE` at the latest, so the part of the timeout that
-        // exceeds `REFUTE` has to pass before the report.
+        // A reported member is removed after `REFUTE` at the latest, so the part of the timeout
+        // that exceeds `REFUTE` has to pass before the report.
         let due = heard_at + PING_AFTER_SILENCE + timeout.saturating_sub(deadlines::REFUTE);
         if self.now.mono < due {
             return Some(due);

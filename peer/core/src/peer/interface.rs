@@ -1,10 +1,8 @@
 //! The types that a [`Peer`](super::Peer) and its driver exchange.
 //!
-//! The *driver* is the platform code that owns the sockets and timers, and runs the peer. A
-//! *membership* is one stay of the peer in a room, and a *link* is a connection to another peer. A
+//! A *membership* is one stay of the peer in a room. A
 //! message is either *plain* text or bytes, or consists of *items*, the typed parts that channels,
-//! requests, files and shared states use. A *pass* is the application backend's signed proof of a
-//! login.
+//! requests, files and shared states use.
 
 use std::sync::Arc;
 

@@ -4,9 +4,7 @@
 //! that they are for. Offers and answers pass between the mesh and signalling in both directions.
 //! Links to members that are blocked or have no valid pass are closed here too.
 //!
-//! The *mesh* manages the links and forwards messages along them. *Signalling* exchanges the WebRTC
-//! offers and answers that set up new links. The *driver* is the platform code that runs the peer
-//! and does its I/O.
+//! *Signalling* exchanges the WebRTC offers and answers that set up new links.
 
 use std::sync::Arc;
 
@@ -22,8 +20,8 @@ use crate::reasons::CloseReason;
 use crate::signal::{self, Via};
 
 impl Peer {
-    /// Passes a neighbour's frame about the member list, a direct message or a `latest` value to the
-    /// part that handles it.
+    /// Passes a neighbour's frame about the member list, a direct message or a `latest` value to
+    /// the part that handles it.
     fn on_neighbor_frame(&mut self, from: Neighbor, frame: Frame, around: &dyn Surroundings) {
         match frame {
             Frame::HostTimeout(frame) => self.on_host_timeout(from.peer, frame),
@@ -53,7 +51,8 @@ impl Peer {
         let now = self.now;
         match output {
             Mesh::Frame(from, frame) => self.on_neighbor_frame(from, frame, around),
-            // A SUMMARY that only lists our recent broadcasts is not urgent, unlike one that asks for some.
+            // A SUMMARY that only lists our recent broadcasts is not urgent, unlike one that asks
+            // for some.
             Mesh::Send {
                 links,
                 frame: Frame::Summary(summary),

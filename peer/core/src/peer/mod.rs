@@ -8,7 +8,7 @@
 //!
 //! - A *membership* lasts from joining a swarm (a room, as the tracker identifies it) until leaving
 //!   it. Each has its own [`Peer`].
-//! - The *driver* owns the sockets and timers. It feeds inputs to the peer and carries out each
+//! - The driver owns the sockets and timers. It feeds inputs to the peer and carries out each
 //!   [`Output`].
 //! - A *turn* is one iteration of the driver's loop. It ends with [`Peer::advance`], and the next
 //!   one must begin no later than [`Peer::poll_timeout`].
@@ -18,11 +18,8 @@
 //!   application's bytes.
 //! - A message with a *`latest` key* may be replaced by a newer one with the same key, as suits
 //!   cursor positions.
-//! - A *link* is a connection to another peer, which is then a *neighbour*. The *mesh* manages the
-//!   links.
 //! - A *record* is a member's signed entry in the member list. (`keep` has log records, which are
 //!   unrelated.)
-//! - A *pass* is a statement, signed by the application's backend, that a peer belongs to a user.
 //! - A member is *in* once it has a *rank*, which says when it entered the room. A *writer* is a
 //!   member that may change shared states. The *host* is the writer with the earliest rank, among
 //!   those that can host. A member is *current* when its shared states are up to date.

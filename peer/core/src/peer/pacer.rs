@@ -3,8 +3,7 @@
 //!
 //! Two kinds of frame are held: delivery receipts of direct messages, which wait for a reply that
 //! is likely to follow, and small broadcasts in a busy room. The frames stay in the queues of the
-//! *driver*, the code that does the peer's I/O, and this module only decides when they are
-//! released.
+//! driver, and this module only decides when they are released.
 //!
 //! Invariants: a held frame leaves no later than the next urgent frame on its link. A browser tab
 //! with throttled timers holds nothing beyond the current task of its event loop.

@@ -1,9 +1,8 @@
 //! Renews this peer's own pass halfway through its lifetime, and retries with exponential backoff.
 //!
-//! A *pass* is a statement, signed by the application's backend, that a peer belongs to a user. A
-//! member without a valid pass is offline. It has no links and ignores how many peers the trackers
-//! count, so it never concludes that it is alone. With the next pass it resynchronises, as it does
-//! after any outage.
+//! A member without a valid pass is offline. It has no links and ignores how many peers the
+//! trackers count, so it never concludes that it is alone. With the next pass it resynchronises, as
+//! it does after any outage.
 
 use std::sync::Arc;
 

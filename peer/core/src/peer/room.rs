@@ -1,5 +1,5 @@
 //! Maintains this peer's membership in its room: who the host is, whether the shared states are up
-//! to date, and what happens when the peer's *pass* (its proof of login) is lost or replaced.
+//! to date, and what happens when the peer's pass is lost or replaced.
 //!
 //! The result is published to the application as its [`Standing`](super::Standing).
 //!

@@ -11,9 +11,9 @@
 //! *manifest* of their hashes is signed.
 //!
 //! Without a link, a broadcast waits for `LINK_WAIT_TIMEOUT` and then fails. The exception is a
-//! room that is known to be empty, where sending on a channel succeeds at once. While all neighbours
-//! run Easypeers 1, which has no channels, their items are *parked* (set aside) so that plain broadcasts can pass, and
-//! they fail after the same time.
+//! room that is known to be empty, where sending on a channel succeeds at once. While all
+//! neighbours run Easypeers 1, which has no channels, their items are *parked* (set aside) so that
+//! plain broadcasts can pass, and they fail after the same time.
 
 mod queue;
 
@@ -248,7 +248,8 @@ impl Sender {
             first.size() > MAX_UNCHUNKED_BYTES && !mesh.has_room(now, first.size())
         };
         // Sending on a channel succeeds in an empty room, and the message is kept for members that
-        // are away. A plain broadcast still waits for a link, so that a script can send as soon as it has started.
+        // are away. A plain broadcast still waits for a link, so that a script can send as soon as
+        // it has started.
         let is_deserted = self.is_deserted;
         let is_for_nobody = |lane: Lane, callers: &[Call]| {
             (is_alone && lane != Lane::PLAIN) || (is_deserted && callers.is_empty())

@@ -1,9 +1,9 @@
 //! The inputs and outputs of [`Signal`](super::Signal), which manages the WebRTC offers and answers
 //! of a peer.
 //!
-//! An *attempt* is one try to open a *link*, which is a connection to another peer. An offer and
-//! its answer travel through a tracker, or along the existing links of the mesh in an *exchange*.
-//! The *swarm* is all peers that a tracker knows in this room.
+//! An *attempt* is one try to open a link. An offer and its answer travel through a tracker, or
+//! along the existing links of the mesh in an *exchange*. The *swarm* is all peers that a tracker
+//! knows in this room.
 
 use std::sync::Arc;
 

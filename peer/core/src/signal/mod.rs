@@ -2,14 +2,14 @@
 //! to give up on a connection.
 //!
 //! This is a state machine without I/O. [`Input`]s and the time go into [`Signal::handle`], and
-//! [`Output`]s come out of [`Signal::poll_output`]. The *driver*, which calls it, owns the
+//! [`Output`]s come out of [`Signal::poll_output`]. The driver, which calls it, owns the
 //! connections and the sockets.
 //!
 //! # Terms
 //!
 //! - A *description* is the SDP of an offer or an answer.
-//! - An *attempt* is one try to open a *link*, which is a connection to another peer. The peer is
-//!   *admitted* once it has proven its keys and that it knows the room's topic and password.
+//! - An *attempt* is one try to open a link. The peer is *admitted* once it has proven its keys and
+//!   that it knows the room's topic and password.
 //! - An *announce* is our periodic message to a tracker. It carries *public offers*, which the
 //!   tracker hands to any peers of the *swarm* (the peers that are in the same room).
 //! - Descriptions can also travel along the existing links of the *mesh*. That is called an

@@ -38,10 +38,10 @@
 //! In a room with keys, *writers* have the edit key, and *viewers* have only the view key. Only
 //! writers are partners. The module `audience` keeps the viewers in sync.
 //!
-//! All neighbours of a writer may thus be unable to help it. In a room with viewers, a member without an earlier
-//! neighbour therefore also takes the member that entered just before it as a partner. So does a
-//! member whose poll has been unsuccessful for a while. This is the last resort, because the search
-//! for a route to that partner floods the room.
+//! All neighbours of a writer may thus be unable to help it. In a room with viewers, a member
+//! without an earlier neighbour therefore also takes the member that entered just before it as a
+//! partner. So does a member whose poll has been unsuccessful for a while. This is the last resort,
+//! because the search for a route to that partner floods the room.
 
 mod audience;
 

@@ -1,5 +1,5 @@
-//! The inputs and outputs of the topology state machine, which decides which members we have
-//! *links* (connections) to. The [parent module](super) explains its mechanisms.
+//! The inputs and outputs of the topology state machine, which decides which members we have links
+//! to. The [parent module](super) explains its mechanisms.
 //!
 //! An *exchange* is the WebRTC offer and answer for one new link, relayed along existing links. A
 //! *beacon* is a heartbeat that one member broadcasts in each one-minute *slot*. A *shuffle* trades

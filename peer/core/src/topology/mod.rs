@@ -7,9 +7,8 @@
 //!
 //! # Terms
 //!
-//! - A *link* is a connection to another member, our *neighbour*. A member with `max_peers` links
-//!   is *full*, and any further link is *surplus*. `demand` computes how many links to request or
-//!   accept.
+//! - A member with `max_peers` links is *full*, and any further link is *surplus*. `demand`
+//!   computes how many links to request or accept.
 //! - A *walk* is a request that is forwarded from neighbour to neighbour until a member accepts it
 //!   (`walk`).
 //! - An *exchange* is the offer and the answer for one new link. The *inviter* makes the offer, and

@@ -1,8 +1,8 @@
 //! The methods for listing a room's members, finding or giving up its host, and blocking members.
 //! Others wait until this peer has joined, set its profile, or list its STUN and TURN servers.
 //!
-//! A *member* is any peer in the room, whether or not this peer has a *link* (a connection) to it.
-//! The *host* is the member that has been in the room longest.
+//! A *member* is any peer in the room, whether or not this peer has a link to it. The *host* is the
+//! member that has been in the room longest.
 
 use easypeers_core::peer::Documents;
 use easypeers_proto::PeerId;

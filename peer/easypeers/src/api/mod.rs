@@ -1,9 +1,7 @@
 //! The API of the library: [`Easypeers`], a handle to a peer that runs in background tasks.
 //!
-//! The handle sends commands to the peer's main task, the *driver*, and reads the `View` that the
-//! driver publishes. The peers that use one *topic* form a room, which trackers call a *swarm*. A
-//! *link* is a connection to another peer, which is then a *neighbour*, and all links of a room
-//! form its *mesh*.
+//! The handle sends commands to the peer's main task, the driver, and reads the `View` that the
+//! driver publishes. The peers that use one *topic* form a room, which trackers call a *swarm*.
 
 mod builder;
 mod channel;

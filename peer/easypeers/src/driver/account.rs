@@ -1,8 +1,7 @@
 //! Fetches this peer's passes from the application, and validates them.
 //!
-//! A *pass* is a short-lived statement, signed by the application's backend, that this peer belongs
-//! to a user and may be in the room. It arrives together with the room's key and a token for the
-//! trackers. The protocol core (`easypeers_core`) decides when a new pass is needed.
+//! A pass arrives together with the room's key and a token for the trackers. The protocol core
+//! (`easypeers_core`) decides when a new pass is needed.
 
 use std::sync::Arc;
 

@@ -1,9 +1,7 @@
 //! The actions through which the parts of the driver affect each other. A part returns them as
 //! values, and the event loop carries them out.
 //!
-//! The driver is the task that does the I/O for the protocol core. A *link* is a connection to
-//! another peer, which is then a *neighbour*. The *mesh* is the part of the core that manages links
-//! and routes messages over them.
+//! The driver is the task that does the I/O for the protocol core.
 
 use std::sync::Arc;
 

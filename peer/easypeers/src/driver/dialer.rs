@@ -5,7 +5,7 @@
 //! each try to connect an *attempt*. The dialer does the I/O. Each step can take seconds, so it
 //! runs in its own task, and its result comes back as a [`Job`].
 //!
-//! A connection to a peer (a *link*) uses WebRTC or the *WebSocket fallback*, in which a tracker
+//! A link uses WebRTC or the *WebSocket fallback*, in which a tracker
 //! relays the traffic. A *description* is the SDP text of an offer or an answer.
 //!
 //! The STUN and TURN servers come from the application, or else from the first tracker that names

@@ -1,5 +1,5 @@
-//! Creates and reads the offers and answers with which two peers set up a *link* (a connection
-//! between them), including their key exchange.
+//! Creates and reads the offers and answers with which two peers set up a link, including their key
+//! exchange.
 //!
 //! Each offer or answer is a session description (SDP). Besides the WebRTC part, it has our own
 //! lines. They introduce the peer and, in a room with a password, carry a share of CPace, a

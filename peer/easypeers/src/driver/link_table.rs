@@ -1,5 +1,5 @@
-//! The table of this peer's *links*, which are its connections to other peers (its *neighbours*).
-//! This file defines the entries, and adds one for each connection that opens.
+//! The table of this peer's links. This file defines the entries, and adds one for each connection
+//! that opens.
 //!
 //! Each link has a task that does its I/O, and an *outbox* of frames to send. A link is *admitted*
 //! when its handshake has succeeded, and *up* once the mesh (the routing logic in `easypeers_core`)

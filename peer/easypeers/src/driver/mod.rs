@@ -6,10 +6,9 @@
 //! secret with which the peer proves that it belongs to the room. A *swarm* is a room as trackers
 //! know it, and its *identifier* is its infohash.
 //!
-//! A *link* is a connection to another peer, over WebRTC or over the *WebSocket fallback*, in which
-//! a tracker relays the traffic. A *pass* is the application backend's signed permission for this
-//! peer to be in a room. *Easypeers 1* is the older JavaScript library, which a peer can talk to in
-//! *compatibility mode*.
+//! A link runs over WebRTC or over the *WebSocket fallback*, in which a
+//! tracker relays the traffic. *Easypeers 1* is the older JavaScript library, which a peer can talk
+//! to in *compatibility mode*.
 //!
 //! Each part of the driver is a struct that owns its state. When a part needs something from
 //! another, it returns an [`Action`](action::Action), which the event loop carries out.

@@ -1,5 +1,4 @@
-//! What two peers have agreed on in an offer and an answer, and the *links* (connections between
-//! the two) that they make from it.
+//! What two peers have agreed on in an offer and an answer, and the links that they make from it.
 //!
 //! One offer and answer serve a whole *series* of links: a WebRTC link, the link through a tracker
 //! that replaces it when it fails, the next WebRTC link, and so on. The handshakes of all these

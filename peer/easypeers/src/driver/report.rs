@@ -1,9 +1,6 @@
 //! Reports to the application, through events and through the view. The view is the snapshot of the
 //! status, the neighbours and the statistics that the application's handles read.
 //!
-//! A *link* is a connection to another peer, which is then a *neighbour*. A *pass* is the
-//! application backend's signed permission for this peer to be in the room.
-//!
 //! `Report` also counts the statistics, and collects the failures from which `tracker_status`
 //! computes the status. The loss of the pass overrides that status. Many methods only forward to
 //! `TrackerStatus`, and are explained there.

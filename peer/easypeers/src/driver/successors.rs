@@ -1,5 +1,5 @@
-//! Replaces a *link* (a connection to another peer) with a *successor* to the same peer, without
-//! losing that peer as a neighbour. There are two kinds of replacement:
+//! Replaces a link with a *successor* to the same peer, without losing that peer as a neighbour.
+//! There are two kinds of replacement:
 //!
 //! - A *rescue* makes a link through the tracker when a link is suspect, or has ended without a
 //!   goodbye. Both ends can compute the new link's name, so it needs no signalling.

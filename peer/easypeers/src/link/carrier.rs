@@ -1,5 +1,5 @@
-//! One interface over everything that can carry a *link* (a connection between two peers), which
-//! needs an ordered, reliable stream of bytes.
+//! One interface over everything that can carry a link, which needs an ordered, reliable stream of
+//! bytes.
 //!
 //! A carrier is a WebRTC data channel, a WebSocket through a tracker, or in tests a simulated
 //! network. These are enums and not a trait, because browsers would otherwise download the code of

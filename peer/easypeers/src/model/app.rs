@@ -1,9 +1,8 @@
 //! The public types for members, channel messages and requests, and `AppError`, the error of those
 //! APIs.
 //!
-//! A *member* is a peer in the room. Values travel between members in *items*, the wire format of
-//! channel messages, requests and responses. A *pass* is a statement, signed by the application's
-//! backend, that a peer belongs to a user.
+//! Values travel between members in *items*, the wire format of channel messages, requests and
+//! responses.
 
 use std::fmt;
 use std::panic::AssertUnwindSafe;

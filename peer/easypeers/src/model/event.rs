@@ -1,8 +1,7 @@
 //! The events that a peer reports to the application, and the types in them: messages, the
 //! connection status and delivery receipts.
 //!
-//! A *link* is a connection to another peer, which is then a *neighbour*. A *member* is any peer in
-//! the room. *Easypeers 1* is the older JavaScript library.
+//! *Easypeers 1* is the older JavaScript library.
 
 use std::fmt;
 use std::sync::Arc;

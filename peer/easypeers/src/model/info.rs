@@ -1,6 +1,4 @@
 //! The types in which a peer reports its neighbours, its trackers and its statistics.
-//!
-//! A *link* is a connection to another peer, which is then a *neighbour*.
 
 use std::time::Duration;
 

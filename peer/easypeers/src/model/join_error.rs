@@ -1,7 +1,7 @@
 //! The error that is returned when a peer cannot be started, usually because of invalid options.
 //!
 //! *Compatibility mode* (the option `compat`) lets a peer connect to peers of Easypeers 1, the
-//! older JavaScript library. A *pass* is a signed permission from the application's backend.
+//! older JavaScript library.
 
 use std::time::Duration;
 

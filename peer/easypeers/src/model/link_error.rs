@@ -1,4 +1,4 @@
-//! The public error type for *links*, which are the connections between two peers.
+//! The public error type for links.
 
 use std::io;
 use std::net::IpAddr;

@@ -1,5 +1,5 @@
-//! The default and the limits of the option `max_peers`, which is the number of *links*
-//! (connections to other peers) that a peer keeps.
+//! The default and the limits of the option `max_peers`, which is the number of links that a peer
+//! keeps.
 
 /// The number of links that a peer keeps by default.
 pub const DEFAULT_MAX_PEERS: usize = 6;

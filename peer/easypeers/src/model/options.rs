@@ -1,8 +1,7 @@
 //! The options of a peer, with their defaults and limits.
 //!
-//! A *link* is a connection to another peer, which is then a *neighbour*. An *announce* is the
-//! periodic message with which a peer tells a tracker that it is in a room. *Easypeers 1* is the
-//! older JavaScript library.
+//! An *announce* is the periodic message with which a peer tells a tracker that it is in a room.
+//! *Easypeers 1* is the older JavaScript library.
 
 use std::fmt;
 #[cfg(not(target_family = "wasm"))]

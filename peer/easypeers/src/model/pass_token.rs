@@ -1,9 +1,8 @@
 //! Shares the access token of this peer's pass between tasks.
 //!
-//! A *pass* is a short-lived permission to be in the room, which the application fetches from its
-//! backend. It comes with a token for trackers. The driver (the peer's main task) sets the token,
-//! and the tasks that talk to trackers and their document stores wait for it. They also report here
-//! when it is refused, which makes the driver fetch a new pass.
+//! A pass comes with a token for trackers. The driver sets the token, and the
+//! tasks that talk to trackers and their document stores wait for it. They also report here when it
+//! is refused, which makes the driver fetch a new pass.
 
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};

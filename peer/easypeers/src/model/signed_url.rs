@@ -1,8 +1,7 @@
 //! Adds an access token to a tracker's URL, and caches the result.
 //!
 //! All WebSockets that a peer opens to one tracker share the cache, so the application is not asked
-//! for a token for each of them. In a room with *passes* (signed permissions from the application's
-//! backend), the token comes from the current pass.
+//! for a token for each of them. In a room with passes, the token comes from the current pass.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The kinds of connection that a *link* between two peers can use: WebRTC, or WebSockets through a
+//! The kinds of connection that a link between two peers can use: WebRTC, or WebSockets through a
 //! tracker.
 
 use std::fmt;

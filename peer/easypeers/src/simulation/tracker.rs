@@ -2,7 +2,7 @@
 //! traffic that it relays.
 //!
 //! It introduces peers to each other, and stores documents. It also offers the *WebSocket
-//! fallback*: it joins two WebSockets that present the same name into a *link*, and forwards the
+//! fallback*: it joins two WebSockets that present the same name into a link, and forwards the
 //! encrypted *records* between them.
 
 use std::collections::HashMap;

@@ -5,7 +5,7 @@
 //! *announce*, which carries WebRTC offers for other peers, and repeats it periodically. The
 //! messages are those of docs/spec/protocol.md.
 //!
-//! The driver (the peer's main task) passes in announces, answers, and how many more *links*
+//! The driver passes in announces, answers, and how many more links
 //! (connections to peers) it wants. It gets `TrackerEvent`s back. Each tracker's task reconnects
 //! with exponential backoff, and tells the driver when it is time to announce.
 //!

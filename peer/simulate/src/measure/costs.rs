@@ -1,8 +1,8 @@
 //! Measures the costs of a simulated run: the frames, bytes, signature checks and connections of
 //! all honest peers together.
 //!
-//! A *frame* is one protocol message. Most results are rates for one peer: a count divided by the
-//! total time that the peers have lived.
+//! Most results are rates for one peer: a count divided by the total time that the peers have
+//! lived.
 
 use super::Measures;
 use crate::time::{Time, to_seconds};

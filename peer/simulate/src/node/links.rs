@@ -1,6 +1,6 @@
 //! The connections of one simulated peer.
 //!
-//! A connection becomes a *link* once the peer's protocol code (its *mesh*) counts it as up. Until
+//! A connection becomes a link once the peer's protocol code (its *mesh*) counts it as up. Until
 //! then, we remember the signalling attempt that created it, to report its success or failure.
 
 use easypeers_core::signal::AttemptId;

@@ -1,9 +1,8 @@
 //! A *node*: one simulated peer, made of the library's real protocol code and the state that the
 //! simulator needs to drive it.
 //!
-//! The *driver* is what feeds that code with events and time. The protocol code does no I/O, and
-//! its parts are called the *cores*. The *mesh* is the core that manages links (connections to
-//! other peers) and messages.
+//! The driver is what feeds that code with events and time. The protocol code does no I/O, and its
+//! parts are called the *cores*.
 //!
 //! - `links`: the connections. `packing`: which frames share a packet.
 //! - `tracker_client`: the conversation with the tracker.

@@ -3,8 +3,6 @@
 //!
 //! Frames share a packet if they use the same connection at the same moment, which includes frames
 //! that were held back and then released together.
-//!
-//! A *frame* is one protocol message.
 
 use easypeers_core::mesh::LinkId;
 use easypeers_core::message::Class;

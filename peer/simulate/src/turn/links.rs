@@ -1,6 +1,6 @@
 //! Handles a simulated peer's connections, from the end of their handshakes until they close.
 //!
-//! A connection is a *link* once the peer's protocol code (its *mesh*) counts it as up. A *turn* is
+//! A connection is a link once the peer's protocol code (its *mesh*) counts it as up. A *turn* is
 //! the handling of one event by one peer.
 //!
 //! `c` is a connection's number, and `side` is this peer's end of it: 0 if it made the offer, and 1

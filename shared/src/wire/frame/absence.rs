@@ -1,7 +1,5 @@
 //! Frames for members that are temporarily away, such as a frozen browser tab. They make the room
 //! wait for the member, and help it to resynchronise.
-//!
-//! A *frame* is one message on a link between two peers.
 
 use super::{FrameError, FrameFields, HEADER_LEN, ID_LEN, U64_LEN, write_numbers};
 use crate::PeerId;

@@ -1,10 +1,10 @@
 //! The LATEST frame, which carries values of which only the newest counts, such as a cursor
 //! position. It is sent as a datagram, on a link's data channel that never retransmits.
 //!
-//! A *link* is a connection between two peers. Each value is a message [item](crate::wire::item),
-//! which is the encoding of a channel's messages. Its `id` identifies its key and is never 0. Its
-//! `number` is higher than that of every earlier value. Both fields stay the same if the value is
-//! sent in a broadcast or a direct message instead.
+//! Each value is a message [item](crate::wire::item), which is the encoding of a channel's
+//! messages. Its `id` identifies its key and is never 0. Its `number` is higher than that of every
+//! earlier value. Both fields stay the same if the value is sent in a broadcast or a direct message
+//! instead.
 
 use std::sync::Arc;
 

@@ -1,9 +1,8 @@
 //! The frames that manage one link (a connection between two peers): authentication, acceptance,
 //! liveness checks and closing.
 //!
-//! A *frame* is one message on the link. Each side first sends AUTH, and then NEIGHBOR if it wants
-//! the link. The two peers are then *neighbours*. PING and PONG check that a silent neighbour is
-//! alive, and GOODBYE closes the link.
+//! Each side first sends AUTH, and then NEIGHBOR if it wants the link. The two peers are then
+//! neighbours. PING and PONG check that a silent neighbour is alive, and GOODBYE closes the link.
 
 use super::{
     FrameError, FrameFields, HEADER_LEN, MAX_PEERS, U32_LEN, U64_LEN, list_len, read_ids,

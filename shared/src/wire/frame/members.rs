@@ -3,8 +3,6 @@
 //!
 //! Each entry of the list is a signed *record*, whose version is its *incarnation*. A *report* says
 //! that a member seems to be lost. In a *roll call*, all members confirm that they are still there.
-//! A *pass* is a JWT with which the application's backend admits a member, and a *removal* revokes
-//! a user's passes.
 //!
 //! Changes spread in MEMBERS frames. Neighbours compare their lists with ROSTER, and fetch the
 //! records that they lack with INDEX. Both identify a record by its *fingerprint*, the first 8
@@ -239,8 +237,8 @@ impl FrameFields for HostTimeout {
     }
 }
 
-/// PASSES: the sender's pass, removals, or both. In a room with passes, it precedes NEIGHBOR on each
-/// link.
+/// PASSES: the sender's pass, removals, or both. In a room with passes, it precedes NEIGHBOR on
+/// each link.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Passes {
     /// The sender's pass. Empty if the frame carries only removals.

@@ -1,4 +1,5 @@
-//! The frames of the peer protocol `ep3`. A frame consists of a kind byte, a flags byte, and the fields of that kind.
+//! The frames of the peer protocol `ep3`. A frame consists of a kind byte, a flags byte, and the
+//! fields of that kind.
 //!
 //! Numbers are unsigned LEB128 in the shortest form, and ids have 20 bytes. Lists and byte strings
 //! are preceded by their length, except that a frame's last byte string runs to the end of the

@@ -5,8 +5,7 @@
 //! it. An *exchange* is the WebRTC offer and answer that then create the link. In a *split*, a
 //! newcomer is inserted into an existing link. A *shuffle* spreads the addresses of members. In a
 //! *flip*, two linked members each give up one neighbour, and those two neighbours link to each
-//! other. The *mesh* is the network that all links form. Section 6 of docs/spec/peer-protocol.md
-//! has the rules.
+//! other. Section 6 of docs/spec/peer-protocol.md has the rules.
 
 use std::sync::Arc;
 

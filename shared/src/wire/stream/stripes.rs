@@ -1,10 +1,10 @@
 //! Spreads one ordered stream of frames (protocol messages) over several WebRTC connections between
 //! the same two peers, to move large data faster.
 //!
-//! The two peers' *link* begins with one WebRTC connection, its *main connection*, and may add
-//! extra connections for this stream. The stream is called a [lane](super::lanes). A [`Cutter`]
-//! cuts the stream into *stripes*, any connection carries any stripe, and a [`Joiner`] puts them
-//! back in order.
+//! The two peers' link begins with one WebRTC connection, its *main connection*, and may add extra
+//! connections for this stream. The stream is called a [lane](super::lanes). A [`Cutter`] cuts the
+//! stream into *stripes*, any connection carries any stripe, and a [`Joiner`] puts them back in
+//! order.
 //!
 //! A stripe is one data channel message. It consists of its number, the number of frames on the
 //! link's main connection that precede it (a big-endian `u64` each), and the next bytes of the

@@ -1,8 +1,8 @@
 //! The jobs that a driver runs for a keeper, and their errors.
 //!
 //! A *keeper* persists one document as a log of encrypted records in the tracker's store. It does
-//! no I/O itself. The *driver*, which is the platform code that runs this core, sends the keeper's
-//! requests to the store and passes its questions to the document.
+//! no I/O itself. The driver sends the keeper's requests to the store and passes its questions to
+//! the document.
 
 use std::time::Duration;
 

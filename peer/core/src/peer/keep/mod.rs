@@ -3,7 +3,7 @@
 //! A *document* is a shared state or a Yjs document that was opened with the option `keep`. The
 //! tracker cannot merge its changes, because they are end-to-end encrypted. It only stores a log,
 //! which the members read, extend and compact. A [`Keeper`] decides when to do so for one document,
-//! and leaves the I/O to the *driver*, which is the platform code that runs this core.
+//! and leaves the I/O to the driver.
 //!
 //! # Terms
 //!

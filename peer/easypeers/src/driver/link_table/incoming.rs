@@ -1,7 +1,7 @@
 //! Turns the events and frames that a link's task reports into actions for the event loop.
 //!
-//! A *link* is a connection to another peer, and each has a task that does its I/O. The *mesh* is
-//! the routing logic in `easypeers_core`. A link that a tracker relays over WebSockets also gets
+//! Each link has a task that does its I/O. The *mesh* is the
+//! routing logic in `easypeers_core`. A link that a tracker relays over WebSockets also gets
 //! notices from that tracker, for example when it is throttled.
 //!
 //! A link is *admitted* when its handshake has succeeded, and *up* once the mesh uses it. `V1`

@@ -1,5 +1,5 @@
-//! Queues frames for sending. Each *link* (a connection to another peer) has an *outbox*, a bounded
-//! queue from which the link's task writes.
+//! Queues frames for sending. Each link has an *outbox*, a bounded queue from which the link's task
+//! writes.
 
 use std::sync::Arc;
 

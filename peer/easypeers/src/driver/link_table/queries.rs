@@ -1,5 +1,4 @@
-//! Read-only queries about this peer's *links*, which are its connections to other peers (its
-//! *neighbours*).
+//! Read-only queries about this peer's links.
 //!
 //! A link is *up* once the mesh, the routing logic in `easypeers_core`, uses it.
 

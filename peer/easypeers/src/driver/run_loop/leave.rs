@@ -1,5 +1,5 @@
 //! Leaves a room. The peer finishes what it is sending, and then says goodbye to the members, to
-//! its neighbours (the peers to which it has a *link*, or connection) and to the trackers.
+//! its neighbours and to the trackers.
 //!
 //! `Membership::run` calls the steps in this order: `finish`, then `finish_sends` before a rejoin
 //! or `depart` before a graceful close, and last `leave`. "The loop" is the driver's event loop.

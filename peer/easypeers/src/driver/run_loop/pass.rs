@@ -1,8 +1,7 @@
 //! Renews this peer's pass, and hands each new one to the protocol core and the tracker
 //! connections.
 //!
-//! A *pass* is a short-lived permission to be in the room, which the application fetches from its
-//! backend. It comes with a token that authenticates this peer to the trackers.
+//! A pass comes with a token that authenticates this peer to the trackers.
 
 use super::Membership;
 use crate::model::Event;

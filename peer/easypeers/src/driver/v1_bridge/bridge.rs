@@ -15,7 +15,7 @@
 //! that do not fit into the task's queue are dropped and counted.
 //!
 //! The bridge also sends direct messages to v1 neighbours, after a lookup has found no member with
-//! the same address (see `claims`). A *link* is a connection to a neighbour.
+//! the same address (see `claims`).
 
 mod certificates;
 mod claims;

@@ -1,4 +1,4 @@
-//! Sends and receives on an open *link* (a WebRTC connection to another peer) in a browser.
+//! Sends and receives on an open WebRTC link in a browser.
 //!
 //! As on a native link, bytes are sent in data channel messages of at most 16 KiB, and the sender
 //! waits while too much data is buffered. The limit on that buffer adapts to how fast the browser

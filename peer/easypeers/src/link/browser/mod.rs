@@ -1,5 +1,4 @@
-//! Implements *links*, the connections between two peers, with the browser's `RTCPeerConnection`.
-//! No other folder uses that API.
+//! Implements links with the browser's `RTCPeerConnection`. No other folder uses that API.
 //!
 //! Offers and answers are sent once their candidates are gathered (no trickle ICE). The code works
 //! around three behaviours of Chromium:

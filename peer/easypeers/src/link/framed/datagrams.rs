@@ -1,4 +1,4 @@
-//! Serves the second data channel of a link (a connection to another peer, the *neighbour*).
+//! Serves the second data channel of a link.
 //!
 //! This channel is unordered and has no retransmissions. It carries only LATEST frames, which hold
 //! values such as cursor positions that the next value supersedes.
@@ -11,8 +11,6 @@
 //!   not close the link.
 //! - The channel is created before the handshakes, so it exists by the time that the neighbour
 //!   learns that we support it.
-//!
-//! The *driver* is this peer's main event loop.
 
 use std::sync::Arc;
 

@@ -1,7 +1,6 @@
 //! The events, counters and queues that a link's tasks share with the driver.
 //!
-//! A *link* is a connection to another peer, the *neighbour*. The *driver* is this peer's main
-//! event loop. It queues outgoing frames in the link's *outbox*, and gets `FromLink` events back.
+//! The driver queues outgoing frames in the link's *outbox*, and gets `FromLink` events back.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

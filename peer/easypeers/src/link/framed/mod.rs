@@ -1,5 +1,4 @@
-//! The interface between a *link* (a connection to another peer) and the *driver*, which is this
-//! peer's main event loop.
+//! The interface between a link and the driver.
 //!
 //! The driver puts frames, the messages of the peer protocol, into an [`Outbox`], and receives
 //! frames as [`FromLink`] events.

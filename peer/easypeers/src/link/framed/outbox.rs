@@ -1,5 +1,4 @@
-//! The queue of frames that wait to be written to one *link*, the connection to a neighbouring
-//! peer.
+//! The queue of frames that wait to be written to one link.
 //!
 //! Control frames and small broadcasts are sent first. Large broadcasts and direct messages are
 //! queued by [`Source`], and the sources are served round robin, so that none blocks the others.
@@ -13,9 +12,9 @@
 //! neighbour (see `diverted`). If a tracker relays the link, it may *pause* large frames to save
 //! bandwidth.
 //!
-//! The *driver*, this peer's main event loop, fills the queue. It gives each frame a `Class`, which
-//! decides what is dropped first. Direct messages have the class `Control`, and differ from control
-//! frames in having a source. A *goodbye* is the last frame of a link that we close.
+//! The driver fills the queue. It gives each frame a `Class`, which decides what is dropped first.
+//! Direct messages have the class `Control`, and differ from control frames in having a source. A
+//! *goodbye* is the last frame of a link that we close.
 
 mod diverted;
 

@@ -1,6 +1,6 @@
 //! The code that both kinds of side channel share.
 //!
-//! A *link* is a connection to another peer, the *neighbour*, and normally uses one WebRTC data
+//! A link normally uses one WebRTC data
 //! channel. A *side channel* is the link's second transport, for large transfers: QUIC between
 //! native peers, or extra WebRTC connections if one end is a browser. Frames wait in the link's
 //! *outbox*, where they are queued by *source* (their author).

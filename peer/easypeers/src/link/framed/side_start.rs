@@ -1,9 +1,8 @@
 //! Starts the [side channel](super::side) that both ends of a link support, and forwards its
 //! control frames to it from the data channel.
 //!
-//! A *link* is a connection to another peer, the *neighbour*. Its *side channel* is a second
-//! transport for large transfers: QUIC, or extra WebRTC connections. The *driver* is this peer's
-//! main event loop, which gets all other frames.
+//! A link's *side channel* is a second transport for large transfers: QUIC, or extra WebRTC
+//! connections.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

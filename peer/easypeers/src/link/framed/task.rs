@@ -1,7 +1,7 @@
-//! The task that runs one *link*, which is a connection to another peer (the *neighbour*).
+//! The task that runs one link.
 //!
-//! It runs the handshakes, decodes incoming bytes into events for the *driver* (this peer's main
-//! event loop), and writes the frames from the link's send queue, the *outbox*.
+//! It runs the handshakes, decodes incoming bytes into events for the driver, and writes the frames
+//! from the link's send queue, the *outbox*.
 //!
 //! It also limits the rate at which the neighbour is read, sends keep-alives, and reports whether a
 //! TURN server relays the link. Two more tasks may run beside it: one for unreliable datagrams, and

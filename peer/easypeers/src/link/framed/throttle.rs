@@ -1,4 +1,4 @@
-//! Rate limits for the frames and bytes that we read from one *neighbour* (a connected peer).
+//! Rate limits for the frames and bytes that we read from one neighbour.
 //!
 //! A neighbour that exceeds them loses nothing. We pause reading, which applies backpressure.
 

@@ -1,5 +1,5 @@
 //! Chooses and sorts the local IP addresses that a native peer offers as ICE host candidates for
-//! its WebRTC connections (*links*).
+//! its WebRTC links.
 //!
 //! We cannot bind a wildcard address, because a host candidate gets the address of its socket. A
 //! machine may have dozens of addresses, mostly on container bridges, so only the best few are

@@ -1,4 +1,4 @@
-//! Sends and receives on an open native *link*, which is a WebRTC connection to another peer.
+//! Sends and receives on an open native link.
 //!
 //! Byte slices of any length are sent in messages of at most 16 KiB, and messages are received in
 //! order. Sending waits while the send window is full (see `window`). The WebRTC stack stops

@@ -1,4 +1,4 @@
-//! Implements *links*, the WebRTC connections between two peers, outside browsers.
+//! Implements WebRTC links outside browsers.
 //!
 //! It uses the `webrtc` crate, which the comments here call *the stack*. docs/internals/links.md
 //! lists the stack's faults that this folder works around.

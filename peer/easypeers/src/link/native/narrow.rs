@@ -1,5 +1,4 @@
-//! The start-up phase of the send window on a *link* (a WebRTC connection) between two native
-//! peers.
+//! The start-up phase of the send window on a WebRTC link between two native peers.
 //!
 //! It keeps little data in flight until the path has proved not to be *narrow*, meaning of very low
 //! bandwidth.

@@ -1,5 +1,4 @@
-//! Finds free local UDP ports for WebRTC connections (*links*), and tracks when their sockets have
-//! closed.
+//! Finds free local UDP ports for WebRTC links, and tracks when their sockets have closed.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};

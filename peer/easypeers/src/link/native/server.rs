@@ -1,5 +1,5 @@
-//! Validates STUN and TURN servers, and sorts them by how a native peer's WebRTC connections
-//! (*links*) reach them: over UDP, or over a TCP or TLS stream.
+//! Validates STUN and TURN servers, and sorts them by how a native peer's WebRTC links reach them:
+//! over UDP, or over a TCP or TLS stream.
 
 use std::fmt;
 

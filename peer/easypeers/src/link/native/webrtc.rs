@@ -1,4 +1,4 @@
-//! The native [`Transport`], the factory for WebRTC connections to other peers (*links*).
+//! The native [`Transport`], the factory for WebRTC links.
 //!
 //! It configures the `webrtc` crate (*the stack*) from [`LinkOptions`], and creates the offers and
 //! answers that become an open [`Link`](super::Link).

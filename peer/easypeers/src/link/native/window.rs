@@ -1,5 +1,5 @@
-//! The send window of a native *link* (a WebRTC connection to another peer), which limits the bytes
-//! in flight to about the path's bandwidth-delay product.
+//! The send window of a native WebRTC link, which limits the bytes in flight to about the path's
+//! bandwidth-delay product.
 //!
 //! The SCTP of the `webrtc` crate (*the stack*) keeps raising its rate until the bottleneck's queue
 //! overflows. That delays every other message and loses many packets at once. This window stops

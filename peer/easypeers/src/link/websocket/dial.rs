@@ -1,5 +1,4 @@
-//! Opens a *link* (a connection between two peers) that a tracker relays, which is the fallback for
-//! when WebRTC fails.
+//! Opens a link that a tracker relays, which is the fallback for when WebRTC fails.
 //!
 //! Both peers connect a WebSocket with the same link name, the tracker pairs the two sockets, and
 //! the peers run a Noise handshake over them.

@@ -1,5 +1,4 @@
-//! Decides which *link* opens its WebSocket next. A link is a connection to another peer, here one
-//! that a tracker relays.
+//! Decides which fallback link opens its WebSocket next.
 //!
 //! A browser opens only one WebSocket to a host at a time (RFC 6455, section 4.1). After a network
 //! change, all links of all rooms reconnect at once. In the browser's own queue they would time

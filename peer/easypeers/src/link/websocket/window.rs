@@ -1,5 +1,4 @@
-//! Flow control for a *link* (a connection between two peers) that a tracker relays over
-//! WebSockets. It limits the bytes in flight.
+//! Flow control for a link that a tracker relays over WebSockets. It limits the bytes in flight.
 //!
 //! TCP alone would let megabytes pile up in the buffers between the two peers, and every ping and
 //! small message would wait behind them. So the receiver acknowledges the encrypted *records* that

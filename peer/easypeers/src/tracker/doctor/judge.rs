@@ -31,7 +31,7 @@ pub(super) struct Seen {
     pub(super) allows_fallback: bool,
     /// The results of asking each STUN or TURN server over UDP which address it sees.
     pub(super) bindings: Vec<Binding>,
-    /// Each TURN URL, and whether a test connection (a *link*) through it has opened.
+    /// Each TURN URL, and whether a test connection (a link) through it has opened.
     pub(super) relays: Vec<(String, Result<(), Trouble>)>,
 }
 

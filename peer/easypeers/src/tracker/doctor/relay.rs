@@ -1,7 +1,7 @@
 //! Tests TURN servers (relays) for `peer --doctor`, each URL separately.
 //!
-//! Two endpoints on this machine open a WebRTC connection (a *link*) that may only use the relay.
-//! Its handshakes succeed only if traffic flows in both directions.
+//! Two endpoints on this machine open a WebRTC connection (a link) that may only use the relay. Its
+//! handshakes succeed only if traffic flows in both directions.
 
 use std::time::Duration;
 

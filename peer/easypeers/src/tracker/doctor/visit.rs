@@ -2,7 +2,7 @@
 //!
 //! It sends an announce without offers under a random peer id, and compares the tracker's clock
 //! with ours. If the tracker offers the *WebSocket fallback*, which relays traffic between peers
-//! that cannot use WebRTC, it also opens a connection (a *link*) through that.
+//! that cannot use WebRTC, it also opens a connection (a link) through that.
 
 use std::time::{Duration, SystemTime};
 

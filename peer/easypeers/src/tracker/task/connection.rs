@@ -2,7 +2,7 @@
 //! driver's commands and timers, and decides when the connection ends.
 //!
 //! An *announce* is the message with which a peer joins a room at the tracker, and offers
-//! connections to other peers. The *driver* is the peer's main task.
+//! connections to other peers.
 
 use std::time::Duration;
 

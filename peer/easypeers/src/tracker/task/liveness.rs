@@ -1,9 +1,8 @@
 //! Decides when to ping a tracker, and when its connection counts as dead.
 //!
-//! The timeouts are long while the peer has enough *links* (connections to other peers). They are
-//! short when it has lost its links, or when the driver (the peer's main task) suspects a change of
-//! network. An *announce* is a request that the tracker must answer, so it also tests the
-//! connection.
+//! The timeouts are long while the peer has enough links. They are short when it has lost its
+//! links, or when the driver suspects a change of network. An *announce* is
+//! a request that the tracker must answer, so it also tests the connection.
 //!
 //! `Deficit` says how many links the peer lacks. It is *urgent* if the peer has lost most of them.
 

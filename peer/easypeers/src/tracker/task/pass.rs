@@ -1,7 +1,6 @@
 //! Reports whether a tracker has accepted, ignored or refused the access token of this peer's pass.
 //!
-//! A *pass* is a short-lived permission to be in the room, which the application fetches from its
-//! backend. The reports go to `PassToken`, which asks for a new pass after a refusal.
+//! The reports go to `PassToken`, which asks for a new pass after a refusal.
 
 use super::Task;
 use crate::socket::{Cause, Ended};

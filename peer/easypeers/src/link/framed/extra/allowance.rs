@@ -1,6 +1,6 @@
 //! Limits the extra connections that a peer makes.
 //!
-//! A *link* to another peer normally has one WebRTC connection, and opens *extra connections* to
+//! A link to another peer normally has one WebRTC connection, and opens *extra connections* to
 //! speed up large transfers. Each costs a handshake, sockets and possibly TURN allocations, and a
 //! hostile peer could request them without end.
 //!

@@ -1,8 +1,7 @@
 //! Opens the extra WebRTC connections with which a link speeds up large transfers, and spreads
 //! large frames over them.
 //!
-//! A *link* is the connection to another peer, the *neighbour*. The offers and answers for the
-//! extra connections travel on the link's own data channel.
+//! The offers and answers for the extra connections travel on the link's own data channel.
 //!
 //! Outgoing frames are cut into numbered pieces, called *stripes*. Each stripe goes to the next
 //! connection that is free, and the receiver joins them again. A [`Bundle`] lasts for one *round*,

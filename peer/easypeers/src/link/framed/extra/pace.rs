@@ -1,5 +1,5 @@
-//! Congestion control for the extra WebRTC connections with which a *link* to another peer speeds
-//! up large transfers.
+//! Congestion control for the extra WebRTC connections with which a link to another peer speeds up
+//! large transfers.
 //!
 //! It decides how many of them to send on, and how many bytes may be in flight. It does no I/O. Its
 //! inputs are acknowledgements and round-trip times.

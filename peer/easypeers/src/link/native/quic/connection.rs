@@ -1,4 +1,4 @@
-//! Drives the QUIC connection that runs beside a *link*, the WebRTC connection to another peer.
+//! Drives the QUIC connection that runs beside a WebRTC link.
 //!
 //! It feeds QUIC the datagrams that arrive, runs its timers, and sends its packets over the link's
 //! socket. Each connection has an endpoint of its own.

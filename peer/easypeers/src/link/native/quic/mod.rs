@@ -1,5 +1,4 @@
-//! Runs QUIC (RFC 9000) beside the data channel of a *link* (a WebRTC connection to another peer),
-//! over the same network path.
+//! Runs QUIC (RFC 9000) beside the data channel of a WebRTC link, over the same network path.
 //!
 //! It speeds up large transfers, because SCTP halves its rate for every lost packet and QUIC with
 //! BBR does not. No other folder uses the `noq-proto` crate.
