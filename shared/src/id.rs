@@ -61,7 +61,7 @@ macro_rules! id_type {
             ///
             /// # Errors
             /// [`IdError::Length`] or [`IdError::NotBinary`].
-            pub(crate) fn from_binary(text: &str) -> Result<Self, IdError> {
+            pub fn from_binary(text: &str) -> Result<Self, IdError> {
                 collect(text.chars().map(|c| u8::try_from(u32::from(c)).map_err(|_| IdError::NotBinary)))
                     .map(Self)
             }
@@ -157,9 +157,19 @@ id_type! {
     MessageId
 }
 
+fn binary(id: [u8; ID_LEN]) -> String {
+    id.map(char::from).iter().collect()
+}
+
 impl Serialize for InfoHash {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&self.0.map(char::from).iter().collect::<String>())
+        serializer.serialize_str(&binary(self.0))
+    }
+}
+
+impl Serialize for OfferId {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&binary(self.0))
     }
 }
 

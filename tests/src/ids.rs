@@ -20,6 +20,12 @@ pub fn offer_id(number: u32) -> OfferId {
     OfferId::new(bytes(b'o', number))
 }
 
+/// A peer id as a WebTorrent message has it.
+#[must_use]
+pub fn binary(peer: PeerId) -> String {
+    peer.as_bytes().iter().copied().map(char::from).collect()
+}
+
 /// Bytes from the whole range, controls and those beyond ASCII among them.
 fn bytes(tag: u8, number: u32) -> [u8; 20] {
     let mut bytes = *b"?\0\x01\n\"\\\x7f\x80\xa0\xff/{}[]:0000";

@@ -3,7 +3,7 @@
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 use serde_json::{Map, Value, json};
 
-use crate::ids::offer_id;
+use crate::ids::{binary, offer_id};
 
 /// An announce as WebTorrent writes it, to be changed where a test differs.
 #[derive(Debug, Clone)]
@@ -20,7 +20,7 @@ impl Announce {
         let fields = Map::from_iter([
             ("action".to_owned(), json!("announce")),
             ("info_hash".to_owned(), json!(info_hash)),
-            ("peer_id".to_owned(), json!(peer_id)),
+            ("peer_id".to_owned(), json!(binary(peer_id))),
             ("left".to_owned(), Value::Null),
         ]);
         Self {
@@ -102,7 +102,8 @@ pub fn answer(
     id: OfferId,
     description: &str,
 ) -> String {
-    let (info_hash, from, to, id) = (json!(info_hash), json!(from), json!(to), json!(id));
+    let (info_hash, id) = (json!(info_hash), json!(id));
+    let (from, to) = (json!(binary(from)), json!(binary(to)));
     format!(
         "{{\"action\":\"announce\",\"info_hash\":{info_hash},\"peer_id\":{from},\
          \"to_peer_id\":{to},\"answer\":{description},\"offer_id\":{id}}}"

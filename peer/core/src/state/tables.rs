@@ -264,6 +264,13 @@ impl Tables {
         self.table(name)?.get(key)?.visible().value.clone()
     }
 
+    /// Where the last write to a key stands among all writes to it. The higher one wins.
+    #[cfg(test)]
+    pub(crate) fn precedence(&self, name: &str, key: &str) -> Option<(u64, Rank)> {
+        let entry = self.table(name)?.get(key)?;
+        Some((entry.time, entry.lineage.rank))
+    }
+
     /// The keys that have changed since the version `after`, in the order of their last changes. If
     /// `after` is 0, these are all keys that are not deleted.
     #[must_use]

@@ -3,17 +3,21 @@
 
 use std::collections::BTreeMap;
 
+use easypeers_proto::wire::state::Rank;
+
 use super::room::LINK_SETUP_TIME;
 use crate::election::rank;
 use crate::mesh::LinkId;
 use crate::peer::world::World;
 use crate::time::Mono;
 
+type Precedence = Option<(u64, Rank)>;
+
 #[derive(Default)]
 pub(super) struct Successor {
     /// What the member must know before it becomes the host. Each entry has a link, since when it
-    /// has worked, and the timestamp of that neighbour's count.
-    owed: Option<Vec<(LinkId, Mono, u64)>>,
+    /// has worked, and the precedence of that neighbour's count.
+    owed: Option<Vec<(LinkId, Mono, Precedence)>>,
 }
 
 impl Successor {
@@ -25,7 +29,10 @@ impl Successor {
         is_host: bool,
         working: &BTreeMap<LinkId, Mono>,
     ) {
-        let time_at = |at: usize| world.nodes[at].documents.lock().read("board", "count").1;
+        let time_at = |at: usize| {
+            let documents = world.nodes[at].documents.lock();
+            documents.tables.precedence("board", "count")
+        };
         let members = world.nodes[at].peer.members();
         let mut others = members.writers().filter_map(|record| rank::of(record));
         if !members
