@@ -1,7 +1,7 @@
 // The API of the package with a stand-in for the mesh: what no browser is needed for.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { splitName } from '../../../tracker/web/src/sanitise-names.js'
+import { cleanName } from '../../../tracker/web/src/sanitise-names.js'
 
 /** The page's own events, by name. */
 const page = {}
@@ -145,9 +145,8 @@ test('a message that is too large is refused before it is copied, and large ones
 })
 
 test('a name has no invisible characters', () => {
-  const named = name => splitName(`${name}\u2063: hello`)
-  for (const name of ['Anna', 'An\u200bna', 'An\u200dna', 'Anna\u3164', '\u202eAnna', 'Anna\u00a0', 'Ａnna']) assert.deepEqual(named(name), ['Anna', 'hello'])
-  assert.deepEqual(named('\u200b'), ['', 'hello'])
-  for (const name of ['Zoë 🦊', 'علی\u200cرضا', '👩\u200d💻']) assert.deepEqual(named(name), [name, 'hello'])
-  assert.ok(named('\ufdfa'.repeat(40))[0].length <= 40)
+  for (const name of ['Anna', 'An\u200bna', 'An\u200dna', 'Anna\u3164', '\u202eAnna', 'Anna\u00a0', 'Ａnna']) assert.equal(cleanName(name), 'Anna')
+  assert.equal(cleanName('\u200b'), '')
+  for (const name of ['Zoë 🦊', 'علی\u200cرضا', '👩\u200d💻']) assert.equal(cleanName(name), name)
+  assert.ok(cleanName('\ufdfa'.repeat(40)).length <= 40)
 })

@@ -41,3 +41,17 @@ for (const [room, options] of [
     assert.deepEqual((await old.log()).connected, [])
   })
 }
+
+test('the demo page shows another version as a failure', { skip, timeout: 120_000 }, async () => {
+  const topic = hex20()
+  await releasedPeer(lab, topic, {})
+  const { page } = await lab.openUrl(`${lab.tracker.http}#${topic}`, {}, 'own page')
+  await page.locator('#sentence', { hasText: 'another version' }).waitFor({ timeout: 60_000 })
+  await page.locator('#light.bad').waitFor()
+})
+
+test('the page for receiving names a sender of another version', { skip, timeout: 120_000 }, async () => {
+  await releasedPeer(lab, 'easypeers-send-4821', { password: 'otter-lemon-harbor' })
+  const { page } = await lab.openUrl(`${lab.tracker.http}#receive=4821-otter-lemon-harbor`, {}, 'own page')
+  await page.locator('#receive-state.bad', { hasText: 'The sender runs another version' }).waitFor({ timeout: 60_000 })
+})

@@ -1,10 +1,5 @@
 // Sanitises the names of members and files, which other people choose, so that they are safe to show.
 
-/**
- * Demo pages of the first release send their user's name in front of the text, followed by this
- * separator.
- */
-const NAME_SEPARATOR = '\u2063: '
 const MAX_NAME_CHARS = 40
 
 /**
@@ -30,9 +25,3 @@ export function cleanName (name) {
 
 /** Replaces control characters, so that a change of text direction cannot disguise the file's extension. @param {string} name */
 export const cleanFileName = name => name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, '\ufffd')
-
-/** Splits a message into the name in front of it, which may be empty, and its text. @param {string} text */
-export function splitName (text) {
-  const at = text.indexOf(NAME_SEPARATOR)
-  return at > 0 && at <= MAX_NAME_CHARS ? [cleanName(text.slice(0, at)), text.slice(at + NAME_SEPARATOR.length)] : ['', text]
-}

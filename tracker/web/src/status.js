@@ -8,7 +8,7 @@ import { tab } from './storage.js'
 import { query } from './urls.js'
 
 /** The status codes that turn the light red while the page has no link. */
-const FAILURES = ['tracker_refused', 'identity_in_use', 'link_failed', 'no_network']
+const FAILURES = ['tracker_refused', 'identity_in_use', 'other_version', 'link_failed', 'no_network']
 
 /** The tracker's explanation, if it refuses this page. */
 let refusal = ''
@@ -85,8 +85,8 @@ export function startStatus () {
   onChange(() => {
     const [light, words] = sentence()
     show(light, words)
-    // Checking the connection does not help against a wrong password.
-    byId('help').hidden = me.status().code === 'password_mismatch'
+    // Checking the connection does not help against a wrong password or another version.
+    byId('help').hidden = ['password_mismatch', 'other_version'].includes(me.status().code)
   })
   onLock(() => show('busy', 'This room needs a password.'))
   // The check needs the access token, and its link back needs the room.

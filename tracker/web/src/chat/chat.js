@@ -1,13 +1,13 @@
 // The demo page's chat. It uses plain messages instead of a channel, so that the terminal program
-// and every release of this page can read them. Each message is shown once, however often it
-// arrives. The messages of a room without a password or key are stored in this browser.
+// can read them. Each message is shown once, however often it arrives. The messages of a room
+// without a password or key are stored in this browser.
 //
 // A message goes to everybody, or *directly* to one chosen member. Its path is animated on the map
 // of peers.
 import { byId, field, messageOf, plural } from '../dom.js'
 import { Easypeers } from '../load-library.js'
 import { graph, me, onJoin } from '../mesh.js'
-import { cleanName, splitName } from '../sanitise-names.js'
+import { cleanName } from '../sanitise-names.js'
 import { flag } from '../panel.js'
 import { tab } from '../storage.js'
 import { offerUndo, showToast } from '../toast.js'
@@ -69,9 +69,9 @@ export function startChat (map) {
   /** @param {import('easypeers').Message} message */
   function receive ({ id, from, message, data, binary, time, hops, direct, verified }) {
     if (conversation.knows(id)) return
-    const [name, text] = binary ? ['', readable(data) ?? plural(data.length, 'byte')] : splitName(message)
+    const text = binary ? readable(data) ?? plural(data.length, 'byte') : message
     /** @type {Entry} */
-    const entry = { id, from, name: name || names.get(from), hops, direct, verified, time, ...shortened(text), ...direct && { to: me.address } }
+    const entry = { id, from, name: names.get(from), hops, direct, verified, time, ...shortened(text), ...direct && { to: me.address } }
     order.place(entry, time)
     list.add(entry)
     conversation.keep(entry)

@@ -27,6 +27,7 @@ const MAX_LISTED_FILES = 200
 
 const EXPIRED_MESSAGE = 'Nobody offers anything under this link. It works once, and only while the sender waits. Ask for a new one.'
 const WRONG_WORDS_MESSAGE = 'The words of this code are wrong, and three wrong tries end the offer. Ask the sender for the link again.'
+const OTHER_VERSION_MESSAGE = 'The sender runs another version of Easypeers than this page. Ask the sender to update, and to send a new link.'
 
 /** @param {string} words */
 function showState (words, className = '') {
@@ -36,7 +37,8 @@ function showState (words, className = '') {
 
 /**
  * Resolves to the sender's address. If the room looks empty, the page soon says that the link has expired. It keeps looking all the same,
- * because the nodes of a cluster learn of each other's members with a delay.
+ * because the nodes of a cluster learn of each other's members with a delay. It also keeps looking beside a peer of another version, which
+ * may be a second receiver.
  * @param {Peer} peer @returns {Promise<string>}
  */
 function findSender (peer) {
@@ -44,6 +46,7 @@ function findSender (peer) {
   // `stats().members` is the size of the room, and `null` until the tracker has answered. The link
   // is dead if we know every member of the room, and none of them is the sender.
   const isDead = () => performance.now() - answered >= EMPTY_ROOM_GRACE_MS && peer.stats().members === peer.members().length + 1
+  const failure = () => peer.status().code === 'other_version' ? OTHER_VERSION_MESSAGE : isDead() ? EXPIRED_MESSAGE : ''
   return new Promise((resolve, reject) => {
     const check = () => {
       const { code, reason } = peer.status()
@@ -52,12 +55,12 @@ function findSender (peer) {
       if (sender) resolve(sender.address)
       else if (code === 'password_mismatch') reject(new Error(WRONG_WORDS_MESSAGE))
       else if (code === 'tracker_refused') reject(new Error(`The tracker refuses this page: ${reason}.`))
-      else if (isDead()) showState(EXPIRED_MESSAGE, 'bad')
+      else if (failure()) showState(failure(), 'bad')
     }
     peer.on('join', check).on('state', check)
     poll = window.setInterval(check, 100)
     deadline = window.setTimeout(() => reject(
-      new Error(isDead() ? EXPIRED_MESSAGE : `No sender was found: ${peer.status().reason}. The offer may have ended.`)
+      new Error(failure() || `No sender was found: ${peer.status().reason}. The offer may have ended.`)
     ), SENDER_SEARCH_TIMEOUT_MS)
   }).finally(() => {
     peer.off('join').off('state')
@@ -97,9 +100,9 @@ async function * entries (source, listing, missed) {
     lastModified: stamp && new Date(Math.min(Math.max(Number(stamp[0]) || 0, 315_619_200), 4_354_732_800) * 1000),
     mode: isFolder || stamp?.[2] ? 0o755 : 0o644
   })
-  yield * folders.map((name, index) => about(`${name}/`, details?.folders?.[index], true))
+  yield * folders.map((name, index) => about(`${name}/`, details.folders?.[index], true))
   for await (const { index, content } of source.files(listing)) {
-    if (content) yield { ...about(files[index].name, details?.files?.[index], false), input: content }
+    if (content) yield { ...about(files[index].name, details.files?.[index], false), input: content }
     else missed.push(files[index])
   }
 }
@@ -114,7 +117,7 @@ function offerSaving (peer, source, listing) {
   const isArchive = files.length !== 1 || folders.length > 0
   const tops = new Set([...folders, ...files.map(({ name }) => name)].map(name => name.split('/')[0]))
   const name = isArchive ? `${tops.size === 1 ? [...tops][0] : 'files'}.zip` : files[0].name
-  const size = details?.stream ? Infinity : files.reduce((sum, { size }) => sum + size, 0)
+  const size = details.stream ? Infinity : files.reduce((sum, { size }) => sum + size, 0)
   const [button, bar] = [byId('receive-save'), /** @type {HTMLProgressElement} */ (byId('receive-progress'))]
   // The size above which we ask for a file on the disk. `undefined` selects the default.
   let large = isArchive ? MAX_BLOB_ARCHIVE_BYTES : undefined
@@ -126,11 +129,11 @@ function offerSaving (peer, source, listing) {
     let bytes = 0
     source.onProgress = more => {
       bytes += more
-      if (details?.stream) showState(`Receiving. Keep this page open. ${sizeOf(Number(bytes.toPrecision(1)))} so far.`)
+      if (details.stream) showState(`Receiving. Keep this page open. ${sizeOf(Number(bytes.toPrecision(1)))} so far.`)
       else bar.value = bytes
     }
-    Object.assign(bar, { max: details?.stream ? 1 : size || 1, value: 0, hidden: false })
-    if (details?.stream) bar.removeAttribute('value')
+    Object.assign(bar, { max: details.stream ? 1 : size || 1, value: 0, hidden: false })
+    if (details.stream) bar.removeAttribute('value')
     await source.start()
     if (isArchive) await makeZip(entries(source, listing, missed)).pipeThrough(coalesceChunks()).pipeTo(sink)
     else await source.writeOnly(listing, sink)
@@ -159,9 +162,9 @@ function offerSaving (peer, source, listing) {
     peer.close()
   }
 
-  const omitted = details?.omitted ? ` The sender left out ${Number(details.omitted)} more, which it cannot send.` : ''
-  showFiles(details?.stream ? [] : files)
-  showState(details?.stream ? 'A stream of unknown size.' : `${plural(files.length, 'file')}, ${sizeOf(size)}.${omitted}`)
+  const omitted = details.omitted ? ` The sender left out ${Number(details.omitted)} more, which it cannot send.` : ''
+  showFiles(details.stream ? [] : files)
+  showState(details.stream ? 'A stream of unknown size.' : `${plural(files.length, 'file')}, ${sizeOf(size)}.${omitted}`)
   button.textContent = isArchive ? 'Save as a ZIP archive' : 'Save'
   button.hidden = false
   button.onclick = () => save().catch(error => {
@@ -171,7 +174,7 @@ function offerSaving (peer, source, listing) {
     // space.
     if (isFull(error.cause)) large = 0
     bar.hidden = true
-    Object.assign(button, { textContent: 'Try again', hidden: details?.stream || source.isGone })
+    Object.assign(button, { textContent: 'Try again', hidden: details.stream || source.isGone })
   })
 }
 
@@ -195,7 +198,7 @@ export async function startReceiving (code) {
       byId('receive-save').hidden = true
     })
     const listing = await source.list()
-    if (typeof listing.details?.text !== 'string') return offerSaving(peer, source, listing)
+    if (typeof listing.details.text !== 'string') return offerSaving(peer, source, listing)
     await source.start()
     showText(listing.details.text)
     await source.done(0)

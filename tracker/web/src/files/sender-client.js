@@ -12,7 +12,7 @@ import { isFull } from './saving.js'
 /** @typedef {{ name: string, size: number }} Entry */
 /** @typedef {[seconds: number, nanoseconds: number, isExecutable: boolean]} Stamp */
 /** @typedef {{ files?: Stamp[], folders?: Stamp[], text?: string, stream?: boolean, omitted?: number }} Details */
-/** @typedef {{ files: Entry[], folders: string[], details?: Details }} Listing a sender of the first version has no details */
+/** @typedef {{ files: Entry[], folders: string[], details: Details }} Listing */
 /** @typedef {{ index: number, content?: Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> }} Fetched no content if the sender cannot read it */
 
 /** How long the sender may take to answer a request. An offer may take twice as long. */
@@ -32,7 +32,7 @@ const codeOf = (/** @type {unknown} */ error) => Object(error).code
 /**
  * Validates the sender's list. No name may lead out of the folder into which the archive is
  * unpacked.
- * @param {any} list @returns {Listing}
+ * @param {any} list @returns {Omit<Listing, 'details'>}
  */
 function checked (list) {
   const isName = (/** @type {unknown} */ name) => typeof name === 'string' && name.split(/[/\\]/).every(part => part && part !== '..')
@@ -47,7 +47,7 @@ function * batches ({ files, details }) {
   let pack = []
   let bytes = 0
   for (const [index, { size }] of files.entries()) {
-    const isSmall = details?.files?.length && size <= MAX_PACKED_FILE_BYTES
+    const isSmall = details.files?.length && size <= MAX_PACKED_FILE_BYTES
     if (pack.length > 0 && (!isSmall || pack.length === MAX_FILES_PER_PACK || bytes + 1 + size > MAX_PART_BYTES)) {
       yield pack
       ;[pack, bytes] = [[], 0]
@@ -124,25 +124,16 @@ export class SenderClient {
     return this.#peer.request(this.#sender, name, value, { timeout: REQUEST_TIMEOUT_MS })
   }
 
-  /**
-   * Sends a request that the first version of `peer send` does not know, and resolves to `undefined` for such a sender.
-   * @param {string} name
-   * @param {unknown} [value]
-   */
-  #askIfKnown (name, value) {
-    return this.#ask(name, value).catch(error => { if (codeOf(error) !== 'no_handler') throw error })
-  }
-
   /** @returns {Promise<Listing>} */
   async list () {
-    const [list, details] = await Promise.all([this.#ask('list', 2), this.#askIfKnown('details')])
-    return { ...checked(list), details }
+    const [list, details] = await Promise.all([this.#ask('list'), this.#ask('details')])
+    return { ...checked(list), details: { ...details } }
   }
 
   /** Begins an attempt. It fails if another receiver is already downloading. */
   async start () {
     this.#attempt = new AbortController()
-    await this.#askIfKnown('start')
+    await this.#ask('start')
   }
 
   /** Ends an attempt that has failed, so the sender knows and the link works again. @param {unknown} error */
@@ -228,7 +219,7 @@ export class SenderClient {
    * @param {WritableStream} sink
    */
   async writeOnly ({ files, details }, sink) {
-    if (!details?.stream) return (await this.#fetch('get', 0, files[0])).accept(sink)
+    if (!details.stream) return (await this.#fetch('get', 0, files[0])).accept(sink)
     this.#earlyParts = new Map()
     await this.#ask('stream')
     const part = async (/** @type {number} */ number) => this.#bytes(await this.#offer(`part ${number}`))
@@ -281,7 +272,7 @@ export class SenderClient {
    * result has no content if the file has changed or the sender cannot read it.
    * @param {Listing} listing @param {number} index @returns {Promise<Fetched>}
    */
-  async #fetchSingle ({ files, details }, index) {
+  async #fetchSingle ({ files }, index) {
     try {
       const offer = await this.#fetch('get', index, files[index])
       if (offer.size <= MAX_PART_BYTES) return { index, content: await this.#bytes(offer) }
@@ -290,7 +281,7 @@ export class SenderClient {
       offer.accept(writable).catch(ignore)
       return { index, content: readable }
     } catch (error) {
-      if (details && ['handler_failed', 'changed'].includes(codeOf(error))) return { index }
+      if (['handler_failed', 'changed'].includes(codeOf(error))) return { index }
       throw error
     }
   }
