@@ -135,7 +135,7 @@ function read (options, defaultTracker) {
   const { tracker, maxPeers, timeout, history, identifier, address, password, iceServers, relayOnly, acceptBridged, compat } = options
   if (tracker !== undefined && options.trackers !== undefined) warnOnce('"tracker" is ignored, because "trackers" is given too.')
   for (const name of ['relayOnly', 'quic', 'acceptBridged', 'compat', 'canHost']) {
-    if (options[name] === 'false') warnOnce(`"${name}" is on, because it is the text "false". Pass true or false.`)
+    if (options[name] === 'false') throw invalid(`the option "${name}" is the text "false". Pass true or false.`)
   }
   const trackers = [options.trackers ?? tracker ?? defaultTracker].flat()
   return {
@@ -393,7 +393,7 @@ export function define (Peer, defaultTracker) {
       if (args.length < 2 || areOptions(first, second)) {
         const latest = second?.latest === undefined ? undefined : text('latest', second.latest)
         if (latest !== undefined && isAddress(first) && this.#knows(first)) {
-          warnOnce('send(address, { latest }) sends the address to everybody, as text. A direct message is send(address, data), without "latest".')
+          throw invalid('send(address, { latest }) would send the address to everybody. A direct message is send(address, data), without "latest".')
         }
         return this.#outbox.broadcast(plain(latest), payload(first))
       }

@@ -38,6 +38,16 @@ test('a value whose receiver is missing or misspelt reaches nobody', { timeout }
   assert.deepEqual(values, ['public'])
 })
 
+test('a direct message that looks like the options of a broadcast is refused', { timeout }, async () => {
+  const [anna, ben] = [join('plain'), join('plain')]
+  await once(anna, 'join')
+  await assert.rejects(async () => anna.send(ben.address, { latest: 'cursor' }), { code, message: /would send the address to everybody/ })
+})
+
+test('the text "false" switches nothing on', () => {
+  for (const name of ['compat', 'acceptBridged', 'canHost']) assert.throws(() => join('room', { [name]: 'false' }), { code, message: /Pass true or false/ })
+})
+
 test('a protection that is missing or misspelt opens no room', { timeout }, () => {
   for (const open of [options => join('room', options), provide]) {
     for (const name of ['password', 'key', 'allow', 'identifier']) {

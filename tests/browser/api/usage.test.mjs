@@ -81,21 +81,19 @@ for (const kind in kinds) {
           await visit('caf\u00e9', { trackers, password: 'se\u0301cret' })
           easypeers.on('mesage', () => {}).on('error', () => {})
           await easypeers.send(stranger, { latest: 'hash' })
-          if (round === 0) globalThis.warnings.push('no member yet')
-          await easypeers.send(to, { latest: 'cursor' })
           await easypeers.send(to, 'here', { latest: 'cursor' })
         }
         return globalThis.warnings
       }, [lab.ws, other.address, hex20()])
       const expected = [
         /no option "maxPears"\. Did you mean "maxPeers"\?$/, /no option "colour"\. There are: trackers, /,
-        /the topic is not in .*NFC/, /the password is not in .*NFC/, /no event "mesage"\. Did you mean "message"\?$/, /^no member yet$/,
-        /sends the address to everybody/, /"latest" is for broadcasts/
+        /the topic is not in .*NFC/, /the password is not in .*NFC/, /no event "mesage"\. Did you mean "message"\?$/,
+        /"latest" is for broadcasts/
       ]
       assert.equal(warnings.length, expected.length, warnings.join('\n'))
       expected.forEach((pattern, at) => assert.match(warnings[at], pattern))
       assert.doesNotMatch(warnings.join(), /cret/)
-      assert.equal((await other.hears(other.address)).direct, false)
+      assert.equal((await other.hears('here')).direct, true)
     })
 
     test('an error has the value that is wrong', { timeout }, async () => {
