@@ -325,9 +325,7 @@ export interface SharedState<T = Record<string, any>> {
    */
   update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key]): T[Key]
   /**
-   * Changes a value only if it exists, so that a deleted item stays deleted.
-   * @param key The map key.
-   * @param change Returns `undefined` if it gets `undefined`.
+   * To change a value only if it exists, return `undefined` when `change` gets `undefined`. A deleted item then stays deleted.
    * @example
    * ```js
    * peer.state('todos').update('milk', todo => todo && { ...todo, done: true })
@@ -604,7 +602,7 @@ export interface Options {
   password?: string
   /**
    * An edit key from `Easypeers.newKey()`, or a view key from `peer.viewKey`. It takes the place of `password`. `null` throws
-   * `invalid_argument`, so a missing key never opens an unprotected room.
+   * `invalid_argument`, and so does `undefined` unless there is a password. Leave the option out for a room without a key.
    */
   key?: string | null
   /**
