@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use easypeers_proto::wire::state::{Contribution, Lineage, MAX_CONTRIBUTIONS, Rank, Write};
 
-use super::{Entry, Full, MAX_WRITE_TIME_AHEAD, Table, Tables, fingerprint};
+use super::{Change, Entry, Full, MAX_WRITE_TIME_AHEAD, Table, Tables, fingerprint};
 
 /// How many of its latest updates of one state a peer can run again. No update is ever final,
 /// because another part of the room may always turn up.
@@ -192,7 +192,9 @@ impl Tables {
             .map_or(new, |update| update.number);
         let stamp = basis.stamp(write.time);
         let mut result = Ok(());
+        let mut computed = None;
         if has_changed {
+            let change = Entry::new(write.clone(), 0).now;
             let ours = Contribution {
                 id: author.id,
                 last,
@@ -207,6 +209,7 @@ impl Tables {
             if is_new {
                 result?;
             }
+            computed = result.is_ok().then_some(change);
         }
         // An update that changes nothing in a current state is over. It must not take effect later,
         // because its caller has acted on the result.
@@ -240,6 +243,9 @@ impl Tables {
             }
             entry.fingerprint != basis.fingerprint
         });
+        if let Some(computed) = computed {
+            self.show_until_rerun(at, computed);
+        }
         if is_kept && slot(new) == 0 {
             self.forget_updates_before(at, new.saturating_sub(MAX_UPDATES));
         }
@@ -278,6 +284,23 @@ impl Tables {
             self.version = version;
         }
         self.forget_oldest(at);
+    }
+
+    /// Shows the value that our functions have computed, if its key is due. That happens when a
+    /// write that arrived while they ran has won. The caller of an update must still read its own
+    /// result afterwards.
+    fn show_until_rerun(&mut self, at: usize, computed: Change) {
+        let version = self.version.saturating_add(1);
+        if let Some(table) = self.tables.get_mut(at)
+            && let Some(entry) = table.get_mut(&computed.key)
+            && let Some(shown) = &mut entry.shown
+            && shown.value != computed.value
+        {
+            *shown = computed;
+            entry.changed = version;
+            table.changed = version;
+            self.version = version;
+        }
     }
 
     fn forget_updates_before(&mut self, at: usize, number: u64) {
