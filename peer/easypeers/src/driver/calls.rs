@@ -16,7 +16,7 @@ use crate::model::{AppError, Receipt, RequestError, SendError, Value};
 
 /// The reason that is reported when channel messages cannot be sent because no neighbour supports
 /// them.
-pub(super) const NO_CHANNELS: &str = "all neighbours run a release without channels";
+pub(super) const NO_CHANNELS: &str = "all neighbours run Easypeers 1, which has no channels";
 
 /// The reply channel of one waiting caller, by the kind of its call. `Resign` is the host's call to
 /// hand its role to another member.
