@@ -98,10 +98,12 @@ pub(super) async fn find_sender(peer: &Easypeers, was_away: bool) -> anyhow::Res
                 "nobody offers files under this code right now. Check its number, and that both sides use the same tracker. A code works once. If the sender is still waiting and its connection or the tracker was down, try again in half a minute",
             );
         }
-        if start.elapsed() >= LINK_TIMEOUT {
+        let status = peer.status();
+        let is_hopeless = start.elapsed() >= alone && status.code == "other_version";
+        if is_hopeless || start.elapsed() >= LINK_TIMEOUT {
             return fail(
                 "unreachable",
-                format!("cannot reach the sender: {}", peer.status().reason),
+                format!("cannot reach the sender: {}", status.reason),
             );
         }
         sleep(POLL_INTERVAL).await;
@@ -109,11 +111,13 @@ pub(super) async fn find_sender(peer: &Easypeers, was_away: bool) -> anyhow::Res
 }
 
 /// Counts the connections that failed authentication. Each may have tested a password, even if the
-/// other side hung up before it sent its own proof.
+/// other side hung up before it sent its own proof. A peer of another version is refused before
+/// any key exchange, so it has tested nothing.
 fn guesses(peer: &Easypeers) -> u64 {
     peer.stats()
         .links_refused
         .iter()
+        .filter(|(reason, _)| *reason != "other_version")
         .map(|(_, count)| count)
         .sum()
 }

@@ -4,7 +4,8 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use e2e::{TempDir, TestServer};
+use e2e::{Announce, Client, TempDir, TestServer, offer_id, peer};
+use easypeers::InfoHash;
 use serde_json::json;
 
 use super::{content, tree};
@@ -134,6 +135,44 @@ async fn three_wrong_guesses_end_the_offer() {
     fails(sender, 3, "too_many_guesses").await;
     fails(receive(&server, &code, &to, &[]), 3, "no_offer").await;
     assert!(tree(to.root()).is_empty());
+}
+
+/// Waits for one program in the room of `code`, and sends it offers as a peer of 0.1.8 does.
+async fn offer_another_version(server: &TestServer, code: &str, count: u32) -> Client {
+    let number = code.split_once('-').unwrap().0;
+    let room = InfoHash::of_topic(&format!("easypeers-send-{number}"));
+    let is_there = || async {
+        let counts = server.scrape(room).await;
+        counts.complete + counts.incomplete == 1
+    };
+    e2e::until("the program has announced", is_there).await;
+    let offer = json!({"type": "offer", "sdp": "a=easypeers:2 0 00 00\r\n"}).to_string();
+    let mut client = server.client().await;
+    for number in 0..count {
+        let announce = Announce::new(room, peer(1)).offer(offer_id(number), &offer);
+        client.send(announce.text()).await;
+    }
+    client
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receiver_of_another_version_uses_up_no_guesses() {
+    let (server, from, to) = (TestServer::start().await, TempDir::new(), TempDir::new());
+    let (sender, code) = send(&server, &[&from.write("a", "1")]).await;
+    let _old = offer_another_version(&server, &code, 3).await;
+    succeed([receive(&server, &code, &to, &[]), sender]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sender_of_another_version_is_not_taken_for_a_wrong_code() {
+    let (server, to) = (TestServer::start().await, TempDir::new());
+    let code = "4821-otter-lemon-harbor";
+    let mut receiver = receive(&server, code, &to, &[]);
+    let _old = offer_another_version(&server, code, 1).await;
+    assert_eq!(receiver.ended().await.code(), Some(1));
+    let error = json!({"event": "error", "code": "unreachable"});
+    let error = receiver.event(error).await.to_string();
+    assert!(error.contains("another version"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -26,6 +26,8 @@ pub(super) enum Problem {
     Refused,
     /// The other members have another password or key.
     Password,
+    /// The other members run a version with another protocol.
+    Version,
     /// This machine's clock seems to be wrong.
     Clock,
     /// Any other reason why the members cannot be reached.
@@ -43,6 +45,7 @@ impl Problem {
             "no_tracker" => Self::Offline,
             "tracker_refused" | "identity_in_use" | "removed" => Self::Refused,
             "password_mismatch" => Self::Password,
+            "other_version" => Self::Version,
             "wrong_clock" => Self::Clock,
             _ => Self::NoLink,
         })
@@ -70,6 +73,9 @@ impl Problem {
             ),
             Self::Password => "* The others in this room have another password or key. Ask them \
                                for it, and start again with --password or --key."
+                .to_owned(),
+            Self::Version => "* Cannot connect, because a member has another version of \
+                              Easypeers. Update all members to the same version."
                 .to_owned(),
             Self::Clock => format!("* Messages may be refused ({reason}). Check your clock."),
             Self::NoLink => format!("* Cannot reach the other members ({reason}). {doctor}"),
