@@ -266,6 +266,7 @@ export function define (Peer, defaultTracker) {
     constructor (topic, options = {}) {
       this.#topic = text('topic', topic)
       this.#options = read(options, defaultTracker)
+      if (!topic && !(options.password ?? options.key ?? options.identifier ?? options[PASS])) throw invalid('the topic is empty. Name the room.')
       this.#seed = seedOf(options.identity)
       this.#token = options.token
       this.#pass = options[PASS]

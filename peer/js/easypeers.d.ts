@@ -678,7 +678,7 @@ export class Easypeers {
    * Joins a room. The constructor returns at once, and the peer connects in the background. It throws if `password`, `key`, `allow` or
    * `identifier` is named but `undefined`, or looks misspelt. Another unknown option prints a warning, and so does a topic or password that
    * is not in Unicode's normal form NFC.
-   * @param topic The name of the room. Peers with the same topic and tracker find each other.
+   * @param topic The name of the room. Peers with the same topic and tracker find each other. Without a password or key, it must not be empty.
    * @param options The tracker, a password, a name and more.
    * @throws `invalid_argument`, `bad_key`, `too_long` or `foreign_address` for an option that cannot work, and `unsupported` or
    * `network` if no peer can run here.

@@ -44,6 +44,11 @@ test('a direct message that looks like the options of a broadcast is refused', {
   await assert.rejects(async () => anna.send(ben.address, { latest: 'cursor' }), { code, message: /would send the address to everybody/ })
 })
 
+test('an empty topic opens no room that everybody shares', async () => {
+  assert.throws(() => join(''), { code, message: /the topic is empty/ })
+  await join('', { key: Easypeers.newKey() }).close()
+})
+
 test('the text "false" switches nothing on', () => {
   for (const name of ['compat', 'acceptBridged', 'canHost']) assert.throws(() => join('room', { [name]: 'false' }), { code, message: /Pass true or false/ })
 })
