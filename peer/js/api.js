@@ -26,7 +26,7 @@ let listening = false
 
 // A goodbye reaches neighbours at once. Without it they find out by their probes. What is called here, and the
 // promises that it settles, run before the page is gone.
-const leave = () => living.forEach(life => life.leave())
+const leave = event => living.forEach(life => life.leave(event.persisted))
 
 /** The page's own listeners run first, so they can still send. */
 function leaveLast () {
@@ -227,11 +227,13 @@ export function define (Peer, defaultTracker) {
     #life = {
       // IndexedDB needs a moment, which a page may not have after `pagehide`.
       prepareToLeave: () => this.#documents.writeJournals(),
-      leave: () => {
+      leave: isCached => {
         this.#left = true
         this.#documents.hurry(true)
         const unfinished = this.#outbox.size + this.#outbox.uploads
         if (unfinished > 0) warn(`the page is left, and ${counted(unfinished, 'message')} may not have arrived.`)
+        // A cached page is frozen before its goodbye gets to the trackers, and its open sockets would keep its identity in use.
+        if (isCached) this.#peer.call('useTrackers', false).catch(closed)
         this.#peer.call('leave').catch(closed)
       },
       // The page comes back from the cache of pages that were left.

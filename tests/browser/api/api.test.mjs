@@ -43,7 +43,7 @@ test('a listener that is called once does not take others with it', () => {
 test('a page that is left while its peer closes says goodbye', () => {
   const easypeers = new Easypeers('topic')
   easypeers.close()
-  page.pagehide()
+  page.pagehide({ persisted: false })
   assert.equal(Peer.last.left, 1)
 })
 

@@ -131,7 +131,6 @@ for (const [transport, looks] of Object.entries(TRANSPORTS)) {
     const [anna, ben, cleo] = [await visit(lab, topic, looks), await visit(lab, topic, { script: slowClock }), await visit(lab, topic, looks)]
     for (const one of [anna, ben, cleo]) await one.says(/^Connected to 2 peers/)
     await isLinkedBy(cleo, transport)
-    console.log(await cleo.words('sentence'))
     await cleo.page.goto('about:blank')
     const lines = await talk(anna, ben, 'a')
     await cleo.page.goto(`${lab.tracker.http}#${topic}`)
