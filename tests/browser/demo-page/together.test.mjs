@@ -74,6 +74,7 @@ test('after a change of password or room, the page asks whether to bring the not
   for (const one of [anna, ben]) await reads(one, 'Agenda')
 
   await anna.join(hex20())
+  await page.getByRole('button', { name: 'Join the open room' }).click()
   await page.getByRole('button', { name: 'No, thanks' }).click()
   assert.deepEqual([await note(anna), await copy.isVisible()], ['', false])
 })
