@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use e2e::TestServer;
-use easypeers::{Event, Identity, InfoHash, PeerId, Receipt, SendError, State};
+use easypeers::{
+    Easypeers, Event, Identity, InfoHash, JoinError, PeerId, Receipt, SendError, State,
+};
 
 use super::{Peer, options};
 
@@ -231,4 +233,12 @@ async fn a_tracker_that_restarts_is_found_again() {
         .await;
     let mut carol = Peer::join("restart", wanted).await;
     carol.links(2).await;
+}
+
+#[tokio::test]
+async fn an_empty_topic_opens_no_room_that_everybody_shares() {
+    let server = TestServer::start().await;
+    let error = Easypeers::join("", options(&server)).await.unwrap_err();
+    assert!(matches!(error, JoinError::EmptyTopic), "{error}");
+    assert_eq!(error.code(), "invalid_argument");
 }

@@ -136,6 +136,14 @@ impl Easypeers {
         if !(MIN_MAX_PEERS..=MAX_MAX_PEERS).contains(&options.max_peers) {
             return Err(JoinError::MaxPeers(options.max_peers));
         }
+        let has_pass = options
+            .token
+            .as_ref()
+            .is_some_and(|token| token.pass.is_some());
+        let is_protected = has_pass || options.password.is_some() || options.key.is_some();
+        if topic.is_empty() && options.identifier.is_none() && !is_protected {
+            return Err(JoinError::EmptyTopic);
+        }
         options.limits.check()?;
         if let Some(timeout) = options
             .host_timeout

@@ -79,4 +79,8 @@ pub enum JoinError {
     /// `host_timeout` is so short that a host might be replaced before it has stepped down.
     #[error("host_timeout is {} ms; it must be at least {} ms", .0.as_millis(), HOST_TIMEOUTS.start.as_millis())]
     HostTimeout(Duration),
+    /// The topic is empty, and there is no password, key, pass or identifier. All programs whose
+    /// topic is missing would meet in that room.
+    #[error("the topic is empty; name the room")]
+    EmptyTopic,
 }
