@@ -1,5 +1,6 @@
 //! The cases in which physics does not allow a promise to be kept. This is the only list of them.
-//! The guide "When a member is away" repeats it, and a test keeps the two in step.
+//! The guide "When a member is away" repeats the common ones, and `docs/internals/liveness.md` the
+//! rare ones. A test keeps the three in step.
 
 use std::time::Duration;
 
@@ -9,13 +10,16 @@ use super::super::{ms, seconds};
 use super::scenario::{Kind, Mishap, Network, Page, Setting, Setup, Sockets};
 
 /// The name of each exception in the guide.
-const NAMES: [&str; 6] = [
-    "A split",
-    "A crash",
-    "An outage of your own",
-    "A slow network",
-    "A change of network",
-    "An interrupted return",
+const NAMES: [&str; 3] = ["A split", "A crash", "An outage of your own"];
+
+/// The name of each exception that only the internals describe, and the words with which they do.
+const RARE: [(&str, &str); 3] = [
+    ("A slow network", "The return is slow"),
+    (
+        "A change of network",
+        "A change of network counts as an outage",
+    ),
+    ("An interrupted return", "If an author freezes in that time"),
 ];
 
 /// How long a hidden page may be away without a `leave`.
@@ -327,7 +331,15 @@ fn the_guide_names_every_exception() {
         .filter_map(|line| line.strip_prefix("- **")?.split_once("**"));
     let names: Vec<_> = names.map(|(name, _)| name.trim_end_matches('.')).collect();
     assert_eq!(names, NAMES);
-    for name in NAMES {
+    let internals = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../docs/internals/liveness.md"
+    );
+    let internals = std::fs::read_to_string(internals).unwrap();
+    for (name, words) in RARE {
+        assert!(internals.contains(words), "{name}");
+    }
+    for name in NAMES.into_iter().chain(RARE.map(|(name, _)| name)) {
         assert!(include_str!("exceptions.rs").contains(&format!("/// **{name}")));
     }
 }
