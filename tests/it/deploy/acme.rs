@@ -204,8 +204,8 @@ async fn each_failure_says_what_to_check_and_the_certificate_outlives_a_restart(
     tracker.wait_for_log("the authority cannot be reached");
     tracker.wait_for_log(&format!("{}. Trying again in 2 s", pebble.directory));
     // It is healthy without a certificate, and says so in its metrics.
-    let mut healthcheck = pebble.tracker();
-    healthcheck.arg("healthcheck");
+    let listen = format!("127.0.0.1:{port}");
+    let healthcheck = command(&["--domain", NAME, "--listen", &listen, "healthcheck"]);
     assert_eq!(run(healthcheck).1, "healthy\n");
     assert!(metric(port, "acme_failures") >= 2.0);
     assert_eq!(metric(port, "tls_certificate_expiry_seconds"), 0.0);
