@@ -76,7 +76,9 @@ export class Journal {
   constructor (call, user, onRead) {
     this.#call = call
     this.#user = user
-    this.#queue = this.#read().catch(ignore)
+    this.#queue = call('name').then(({ data }) => { this.#name = data })
+    // Writes do not wait for the result, because a tab that is left may never get it. IndexedDB runs them after the read.
+    const reading = this.#queue.then(() => this.#read()).catch(ignore)
     /** Resolves when `isReading` becomes false. */
     this.read = new Promise(resolve => {
       const finish = () => {
@@ -86,14 +88,13 @@ export class Journal {
         resolve(undefined)
       }
       const timer = setTimeout(finish, READ_TIMEOUT_MS)
-      this.#queue.then(finish)
+      reading.then(finish)
     })
   }
 
   get hasEntries () { return this.#ids.length > 0 }
 
   async #read () {
-    this.#name = (await this.#call('name')).data
     const range = startingWith(this.#name, this.#user)
     const [keys, entries] = await transact(table => [table.getAllKeys(range), table.getAll(range)])
     for (const [at, { format, record }] of entries.result.entries()) {

@@ -88,7 +88,10 @@ test('writes survive reloads while the store is down, encrypted, and are saved w
   await words(page)
   isStoreDown = true
   await write(page, 'first')
-  await write(await visit(page, topic, options), 'second')
+  await visit(page, topic, options)
+  // A page that is being left cannot wait for IndexedDB to open, so let that happen first.
+  await hasEntries(page, 2)
+  await write(page, 'second')
   await visit(page, topic, options)
   await hasEntries(page, 4)
   for (const [format, record] of await entries(page)) assert.deepEqual([format, /first|second/.test(record)], [1, false])
