@@ -79,7 +79,16 @@ function userOf (page) {
     logIn: name => says(page, 'main', /Log in/).then(() => loads(() => submit('name', name))),
     logOut: () => loads(() => page.evaluate(() => document.querySelector('button').click())),
     reload: () => loads(() => page.evaluate(() => void setTimeout(() => location.reload()))),
-    copies: () => page.evaluate(async () => (await indexedDB.databases()).map(({ name }) => name)),
+    copies: () => page.evaluate(async () => (await indexedDB.databases()).map(({ name }) => name).filter(name => name !== 'easypeers')),
+    /** The user of each unsaved change in the library's own database. */
+    unsavedOf: () => page.evaluate(() => new Promise(resolve => {
+      indexedDB.open('easypeers').onsuccess = ({ target: { result } }) => {
+        result.transaction('unsaved').objectStore('unsaved').getAllKeys().onsuccess = ({ target }) => {
+          resolve(target.result.map(([, user]) => user))
+          result.close()
+        }
+      }
+    })),
     async add (item) {
       await submit('item', item)
       await says(page, 'ul', new RegExp(item))
@@ -131,6 +140,7 @@ for (const browser of ['Chromium', 'WebKit']) {
     await user.sees(/^MilkEggsSaved/)
     await user.logOut()
     assert.deepEqual(await user.copies(), ['shopping anna'])
+    assert.deepEqual((await user.unsavedOf()).filter(id => id !== 'anna'), [])
     await user.logIn('anna')
     await user.sees(/^MilkEggsTeaSaved/)
 
@@ -147,7 +157,7 @@ for (const browser of ['Chromium', 'WebKit']) {
     session.id = 'anna'
     await user.sees(/^MilkEggsTeaSaved/)
     await user.logOut()
-    assert.deepEqual(await user.copies(), [])
+    assert.deepEqual([await user.copies(), await user.unsavedOf()], [[], []])
 
     for (const kind of [TRACKER_OUTAGE, failedDownload('/(pass|easypeers/store|favicon)')]) lab.allowErrors(kind)
     assert.deepEqual(lab.errors(), [])
