@@ -19,9 +19,9 @@
 //! random.
 
 use easypeers_proto::wire::frame::{
-    Away, Beacons, Capabilities, ChunkRequest, Clock, Digest, Extra, Flip, Frame, Graft, Hidden,
-    HostTimeout, IHave, Index, Keys, Latest, LinkRequest, Missed, Neighbor, Ping, Prune, Pull,
-    Roster, Route, Shuffle, ShuffleReply, Signal, Split, Summary, Tree, Who,
+    Away, Beacons, Capabilities, ChunkRequest, Extra, Flip, Frame, Hidden, HostTimeout, Index,
+    Keys, Latest, LinkRequest, Neighbor, Ping, Positions, Roster, Route, Shuffle, ShuffleReply,
+    Signal, Split, Tree, Want, Who,
 };
 
 use crate::map::Map;
@@ -55,13 +55,13 @@ const OWN_FLOOD_RATE: Rate = Rate::new(
 /// When a frame makes us send data, this many bytes of it cost one point.
 const BYTES_PER_POINT: f32 = 1024.0;
 
-/// The points for each id in an IHAVE frame. At 50 messages a second, a neighbour spends 5 points a
+/// The points for each position. At 5,000 messages a second, a neighbour spends at most 100 points a
 /// second.
-const POINTS_PER_ANNOUNCED_ID: f32 = 0.1;
+const POINTS_PER_POSITION: f32 = 0.02;
 
-/// The points for each prefix in a SUMMARY frame. At 5,000 messages a second, a neighbour spends
-/// 100 points a second.
-const POINTS_PER_SUMMARY_PREFIX: f32 = 0.02;
+/// A neighbour cannot know how large the messages are that it asks for. So they leave it this many
+/// points for its other frames.
+const RESERVED_POINTS: f32 = 500.0;
 
 /// The number of neighbours that a flooded frame is assumed to reach.
 const FLOOD_FANOUT: f32 = 8.0;
@@ -117,11 +117,8 @@ pub const PRICES: &[Price] = &[
     price(Shuffle::KIND, "SHUFFLE", 4.0, true, "a walk goes on"),
     price(ShuffleReply::KIND, "SHUFFLE_REPLY", 4.0, true, "addresses go back along a walk"),
     price(Flip::KIND, "FLIP", 4.0, false, "a link may change places"),
-    price(IHave::KIND, "IHAVE", 0.0, false, "0.1 for each id: we remember what is missing"),
-    price(Graft::KIND, "GRAFT", 1.0, false, "a link becomes eager"),
-    price(Prune::KIND, "PRUNE", 1.0, false, "a link becomes lazy"),
-    price(Digest::KIND, "DIGEST", 10.0, false, "we look through what we keep"),
-    price(Pull::KIND, "PULL", 1.0, false, "1 for each KiB of the messages that we send"),
+    price(Positions::KIND, "POSITIONS", 0.5, false, "0.02 for each position: we compare it with ours"),
+    price(Want::KIND, "WANT", 0.25, false, "1 for each KiB of the messages that we send"),
     price(Route::KIND, "ROUTE", 0.0, true, "if it goes to all: 8, and 8 for each KiB"),
     price(Who::KIND, "WHO", 8.0, true, "a question goes to all"),
     price(Keys::KIND, "KEYS", 4.0, true, "keys go back along a way"),
@@ -135,10 +132,7 @@ pub const PRICES: &[Price] = &[
     price(HostTimeout::KIND, "HOST_TIMEOUT", 4.0, false, "we look for the host on our list"),
     price(Hidden::KIND, "HIDDEN", 1.0, false, "we note that the neighbour's page is hidden"),
     price(Away::KIND, "AWAY", 1.0, false, "we wait for a member, and forward the frame once"),
-    price(Clock::KIND, "CLOCK", 0.1, false, "we note the author's time"),
-    price(Missed::KIND, "MISSED", 10.0, false, "we look through what we keep"),
     price(Tree::KIND, "TREE", 2.0, false, "we may take another parent, and tell our neighbours"),
-    price(Summary::KIND, "SUMMARY", 1.0, false, "0.02 for each id, and 1 for each KiB of the messages that we send"),
     price(Latest::KIND, "LATEST", 0.02, false, "we note the numbers of its values, and may send a receipt"),
 ];
 
@@ -239,17 +233,16 @@ pub(crate) const RELAYS: Cap = cap(
     "dropped",
 );
 
-/// Limits the messages that a neighbour has announced and we still lack. Further ones are found by
-/// comparing digests.
-pub const MISSING: Cap = cap(
-    "announced messages that are missing",
-    256,
+/// Limits the logs that we know only from a neighbour's positions.
+pub const HEARSAY: Cap = cap(
+    "logs of which no message has arrived",
+    2048,
     ANY,
     "not remembered",
 );
 
 /// Limits the large messages that wait for memory. One neighbour may cause a quarter of them.
-pub(crate) const LARGE: Cap = cap("large messages without room yet", 256, 1024, "dropped");
+pub(crate) const LARGE: Cap = cap("large messages without room yet", 256, 1024, "lost");
 
 /// All limits on what neighbours cause.
 pub const CAPS: [Cap; 10] = [
@@ -261,7 +254,7 @@ pub const CAPS: [Cap; 10] = [
     PREPARED,
     PATHS,
     RELAYS,
-    MISSING,
+    HEARSAY,
     LARGE,
 ];
 
@@ -332,9 +325,9 @@ impl Budget {
             return Verdict::Crowded;
         };
         let left = bucket.level(now, PER_LINK);
-        if left < points {
-            // A neighbour cannot know how large the messages are that it has missed. If it cannot
-            // pay for them, it pays only for its request and is not penalised.
+        if left < points || (answer > 0 && left < points + RESERVED_POINTS) {
+            // A neighbour that cannot pay for the messages pays only for its request, and is not
+            // penalised.
             let asks = left >= request;
             if asks {
                 bucket.charge(now, PER_LINK, request);
@@ -399,8 +392,7 @@ fn price_of(frame: &Frame) -> Option<&'static Price> {
 /// The points that are charged in addition to the frame's fixed price.
 fn extra(frame: &Frame) -> f32 {
     match frame {
-        Frame::IHave(have) => have.ids.len() as f32 * POINTS_PER_ANNOUNCED_ID,
-        Frame::Summary(summary) => summary.ids.len() as f32 * POINTS_PER_SUMMARY_PREFIX,
+        Frame::Positions(positions) => positions.list.len() as f32 * POINTS_PER_POSITION,
         Frame::Route(route) if route.flood => {
             FLOOD_FANOUT * (1.0 + route.sealed.body.len() as f32 / BYTES_PER_POINT)
         }

@@ -16,7 +16,7 @@
 //! neighbors   the table of links, which the other parts read
 //! budget      the rate limits on the work that each neighbour causes
 //! topology    which links to open and to close
-//! broadcast   broadcasts and the tree along which they travel
+//! broadcast   broadcasts and the paths along which they travel
 //! routing     direct messages and the routes along which they travel
 //! ```
 
@@ -44,12 +44,11 @@ use crate::routing::{self, Basis, Routing};
 use crate::time::{Mono, Now};
 use crate::topology::{self, Topology};
 
-pub use crate::broadcast::{Delivered, Headline, Refusal, Unsent};
+pub use crate::broadcast::{Delivered, Headline, Refusal};
 pub use crate::message::LinkId;
 pub use crate::neighbors::{Goodbye, NeighborView, Reason};
 pub use crate::routing::Opened;
 pub(crate) use crate::routing::{MAX_SENDS, SHORT};
-pub use crate::tree::pace::Pace;
 pub use interface::{Counters, Input, Neighbor, Output, Settings};
 pub use links::Near;
 
@@ -167,9 +166,6 @@ impl Mesh {
                 self.neighbors_input(now, admitted);
             }
             Input::LinkClosed(link) => self.remove_link(now, link),
-            Input::Dropped(link) => {
-                self.broadcast_input(now, broadcast::Input::CopiesLost(link));
-            }
             Input::LinkSuspect(link) => self.neighbors_input(now, neighbors::Input::Suspect(link)),
             Input::SetMaxPeers(max_peers) => {
                 self.neighbors_input(now, neighbors::Input::SetMaxPeers(max_peers));
@@ -184,14 +180,12 @@ impl Mesh {
                     self.broadcast_input(now, broadcast::Input::Gossip(arrival));
                 }
             }
-            Input::Duplicate { link, id } => {
-                self.neighbors.heard(now.mono, link);
-                let input = broadcast::Input::Duplicate { link, id };
-                self.broadcast_input(now, input);
-            }
             Input::Refused(headline, refusal) => {
                 if self.neighbors.heard(now.mono, headline.link) {
-                    if headline.kind == Kind::Beacon && headline.origin != self.neighbors.me() {
+                    if headline.kind == Kind::Beacon
+                        && headline.origin != self.neighbors.me()
+                        && refusal != Refusal::Duplicate
+                    {
                         self.topology.on_refused_beacon();
                     }
                     self.broadcast_input(now, broadcast::Input::Refused(headline, refusal));
@@ -255,7 +249,7 @@ impl Mesh {
             Frame::Ping(_)
                 | Frame::Pong(_)
                 | Frame::Neighbor(_)
-                | Frame::Digest(_)
+                | Frame::Positions(_)
                 | Frame::LinkRequest(_)
                 | Frame::Members(_)
                 | Frame::Roster(_)
@@ -264,7 +258,6 @@ impl Mesh {
                 | Frame::Hidden(_)
                 | Frame::Away(_)
                 | Frame::Tree(_)
-                | Frame::Summary(_)
         );
         if !self.neighbors.note_heard(now.mono, link, is_data) || !self.is_paid(now, link, &frame) {
             return;
@@ -301,22 +294,17 @@ impl Mesh {
             Frame::Beacons(beacons) => {
                 self.topology_input(now, topology::Input::Beacons(link, beacons));
             }
-            Frame::IHave(have) => self.broadcast_input(now, broadcast::Input::IHave(link, have)),
-            Frame::Graft(_) => self.broadcast_input(now, broadcast::Input::Graft(link)),
-            Frame::Prune(_) => self.broadcast_input(now, broadcast::Input::Prune(link)),
-            Frame::Digest(digest) => {
-                self.broadcast_input(now, broadcast::Input::Digest(link, digest));
+            Frame::Positions(frame) => {
+                self.broadcast_input(now, broadcast::Input::Positions(link, frame))
             }
-            Frame::Pull(pull) => self.broadcast_input(now, broadcast::Input::Pull(link, pull)),
+            Frame::Want(want) => self.broadcast_input(now, broadcast::Input::Want(link, want)),
+            Frame::NoChunks(frame) => {
+                self.broadcast_input(now, broadcast::Input::NoChunks(link, frame.message))
+            }
             Frame::ChunkRequest(request) => {
                 self.broadcast_input(now, broadcast::Input::ChunkRequest(link, request));
             }
-            Frame::Missed(gap) => self.broadcast_input(now, broadcast::Input::Missed(link, gap)),
             Frame::Tree(place) => self.broadcast_input(now, broadcast::Input::Tree(link, place)),
-            Frame::Summary(summary) => {
-                self.broadcast_input(now, broadcast::Input::Summary(link, summary));
-            }
-            Frame::Clock(clock) => self.broadcast_input(now, broadcast::Input::Clock(clock)),
             Frame::Members(_)
             | Frame::Roster(_)
             | Frame::Index(_)
@@ -357,8 +345,7 @@ impl Mesh {
     /// which case the frame must be ignored.
     fn is_paid(&mut self, now: Now, link: LinkId, frame: &Frame) -> bool {
         let answer = match frame {
-            Frame::Pull(pull) => self.broadcast.answer_len(pull),
-            Frame::Summary(summary) if summary.asks => self.broadcast.summary_answer_len(summary),
+            Frame::Want(want) => self.broadcast.answer_len(want),
             Frame::ChunkRequest(request) if self.broadcast.is_free_request(link, request) => {
                 return true;
             }
@@ -385,7 +372,6 @@ impl Mesh {
         }
         self.broadcast_input(now, broadcast::Input::Timeout);
         self.topology_input(now, topology::Input::BeaconTimeout);
-        self.broadcast_input(now, broadcast::Input::LargeTimeout);
         self.routing_input(now, routing::Input::Timeout);
         self.topology_input(now, topology::Input::Timeout);
         self.topology_input(now, topology::Input::Search);
@@ -415,7 +401,7 @@ impl Mesh {
     fn topology_input(&mut self, now: Now, input: topology::Input) {
         let is_busy = self.broadcast.is_busy(now.mono);
         self.topology
-            .note_tree(&self.neighbors, self.broadcast.tree(), is_busy);
+            .note_tree(&self.neighbors, &self.broadcast.tree, is_busy);
         let mut cx = topology::Context {
             neighbors: &self.neighbors,
             routes: self.routing.routes(),
@@ -437,8 +423,9 @@ impl Mesh {
                 Wanted::MaybeSplit => self.out.push_back(Output::MaybeSplit),
                 Wanted::SignBeacon => self.sign(Kind::Beacon, &[]),
                 Wanted::SlotStarted => self.expire(now),
-                Wanted::Replaced { old, new } => {
-                    self.broadcast_input(now, broadcast::Input::Replaced { old, new });
+                Wanted::Replaced { old: link, .. } => {
+                    let is_replaced = true;
+                    self.broadcast_input(now, broadcast::Input::LinkLeaving { link, is_replaced });
                 }
                 Wanted::Penalize(link, penalty) => self.penalize(now, link, penalty),
                 Wanted::Close(link, reason) => self.close_link(now, link, Some(reason)),
@@ -489,42 +476,25 @@ impl Mesh {
             },
             Wanted::SendGossip {
                 links,
-                hops,
-                pushed,
-                has,
+                way,
                 message,
                 class,
             } => Output::SendGossip {
                 links,
-                hops,
-                pushed,
-                has,
+                way,
                 message,
                 class,
             },
-            Wanted::Deliver { message, hops } => Output::Deliver { message, hops },
-            Wanted::DeliverLarge {
-                message,
-                hops,
-                data,
-            } => Output::DeliverLarge {
-                message,
-                hops,
-                data,
-            },
+            Wanted::Deliver(delivery) => Output::Deliver(delivery),
+            Wanted::Missed(author, count) => Output::Missed(author, count),
             Wanted::Published(message) => Output::Published(message),
-            Wanted::NotPublished { id, why } => Output::NotPublished { id, why },
-            Wanted::Beacon(passing) => return self.on_beacon(now, passing),
+            Wanted::Beacon(arrival) => return self.on_beacon(now, arrival),
             Wanted::Lookup(message) => {
                 return self.routing_input(now, routing::Input::Lookup(message));
             }
-            Wanted::AuthorSeen {
-                message,
-                link,
-                hops,
-            } => {
+            Wanted::AuthorSeen(broadcast::Arrival { link, way, message }) => {
                 let author = message.origin;
-                let way = (author, link, hops);
+                let way = (author, link, way.hops);
                 self.routing
                     .learn_route(now.mono, &self.neighbors, way, Basis::Word);
                 return self.routing.learn_keys(now.mono, author, message.keys);
@@ -535,10 +505,10 @@ impl Mesh {
         self.out.push_back(output);
     }
 
-    fn on_beacon(&mut self, now: Now, passing: Box<broadcast::Passing>) {
+    fn on_beacon(&mut self, now: Now, beacon: broadcast::Arrival) {
         let me = self.neighbors.me();
-        if self.topology.on_beacon(now, me, passing.message()) {
-            self.broadcast_input(now, broadcast::Input::PassOn(passing));
+        if self.topology.on_beacon(now, me, &beacon.message) {
+            self.broadcast_input(now, broadcast::Input::PassOn(beacon));
         }
     }
 
@@ -662,14 +632,12 @@ impl Mesh {
         // this link.
         self.tell_links(now);
         if self.neighbors.get(id).is_some_and(|link| !link.is_v1()) {
-            self.broadcast_input(now, broadcast::Input::Compare(id));
             if let Some(beacons) = self.topology.beacons() {
                 self.send_control(vec![id], beacons.into());
             }
             self.neighbors.probe(now, &mut self.rng, id);
             self.route_neighbors(now);
         }
-        self.broadcast_input(now, broadcast::Input::Flush);
         self.routing_input(now, routing::Input::LinkUp);
     }
 
@@ -677,9 +645,6 @@ impl Mesh {
     /// link.
     fn close_link(&mut self, now: Now, link: LinkId, reason: Option<Reason>) {
         let goodbye = reason.map(|reason| self.neighbors.goodbye(reason));
-        if goodbye.is_some() {
-            self.broadcast.on_closing(now.mono, &self.neighbors, link);
-        }
         self.out.push_back(Output::Close { link, goodbye });
         self.remove_link(now, link);
     }
@@ -704,16 +669,15 @@ impl Mesh {
 
     /// Takes a link out of the broadcast tree. Call it while the link is still in the table.
     fn leave_tree(&mut self, now: Now, link: LinkId) {
-        let heir = self.topology.heir(link);
-        self.broadcast_input(now, broadcast::Input::LinkLeaving { link, heir });
+        let is_replaced = self.topology.heir(link).is_some();
+        self.broadcast_input(now, broadcast::Input::LinkLeaving { link, is_replaced });
     }
 
     fn forget_link(&mut self, now: Now, link: LinkId) {
         self.routing.forget_link(now.mono, link);
         self.budget.forget_link(link);
-        self.broadcast.forget_link(now.mono, link);
         self.topology.forget_link(link);
-        self.broadcast_input(now, broadcast::Input::CopiesLost(link));
+        self.broadcast_input(now, broadcast::Input::LinkGone(link));
     }
 
     /// Tells the neighbours how many links we have.
@@ -745,7 +709,7 @@ impl Mesh {
     /// inserted.
     fn expire(&mut self, now: Now) {
         self.topology.expire(now.mono);
-        self.broadcast.expire(now.mono);
+        self.broadcast.expire(now);
         self.neighbors.expire(now.mono);
         self.routing.expire(now.mono);
     }
@@ -774,7 +738,7 @@ impl Mesh {
 
     fn deadline(&self) -> Mono {
         [
-            self.broadcast.deadline(&self.neighbors),
+            self.broadcast.deadline(),
             self.routing.deadline(),
             self.topology.deadline(&self.neighbors),
         ]

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, EnvelopeError, Kind};
 use easypeers_proto::crypto::pass::UserMark;
-use easypeers_proto::crypto::place::{Lane, Place};
+use easypeers_proto::crypto::place::{Lane, LogId, Place};
 use easypeers_proto::{MessageId, PeerId};
 
 /// Identifies a link to another peer. The driver chooses the number, and never uses one twice.
@@ -25,7 +25,6 @@ pub struct LinkId(pub u64);
 pub const HOP_LIMIT: u8 = 64;
 
 /// A broadcast with a larger payload is never flooded, and counts as bulk data in the send queue.
-/// Below this size, announcing a message by its id costs about as much as sending it.
 const BULK_THRESHOLD_BYTES: usize = 1024;
 
 /// A signed envelope whose signature was checked, or that we signed ourselves.
@@ -46,13 +45,14 @@ pub struct Signed {
     pub epoch: u64,
     /// When the author sent this, in milliseconds since 1970 by its own clock.
     pub time_ms: u64,
-    /// The number of this message among the author's messages of this epoch.
+    /// The number of this message in its log.
     pub sequence: u64,
     /// Which user wrote the message, in a room with passes.
     pub user: Option<UserMark>,
     /// An author's messages are ordered within each lane, and each channel has its own.
     pub lane: Lane,
-    /// The message's place in its lane, if it is one of the application's.
+    /// The message's log and its place there, unless it is a beacon or a lookup.
+    pub log: Option<LogId>,
     pub place: Option<Place>,
     /// The envelope as it travels.
     pub bytes: Arc<[u8]>,
@@ -86,9 +86,11 @@ impl Signed {
         bytes: Arc<[u8]>,
         payload: std::ops::Range<usize>,
     ) -> Self {
+        let origin = keys.address();
         Self {
             id,
-            origin: keys.address(),
+            origin,
+            log: draft.place.map(|place| place.log(origin, draft.epoch)),
             keys,
             kind: draft.kind,
             content: draft.content,
@@ -105,7 +107,17 @@ impl Signed {
 
     /// Whether later broadcasts in the same lane wait for this one before they are delivered.
     pub(crate) fn is_ordered(&self) -> bool {
-        matches!(self.place, Some(Place::Ordered { .. }))
+        self.log.is_some_and(|log| !log.is_latest())
+    }
+
+    pub(crate) fn is_manifest(&self) -> bool {
+        self.kind == Kind::Manifest
+    }
+
+    /// The author's logical clock, which is later than that of every broadcast that it had seen.
+    pub(crate) fn clock_ms(&self) -> u64 {
+        self.time_ms
+            .saturating_add(self.place.map_or(0, |place| place.ahead_ms))
     }
 
     /// Whether this is a lookup that searches for another member, as opposed to the answer to a
@@ -114,8 +126,7 @@ impl Signed {
         self.kind == Kind::Lookup && self.payload() != self.origin.as_bytes()
     }
 
-    /// Whether the message is too large to be flooded, so that it travels only along the broadcast
-    /// tree.
+    /// Whether the message is too large to be flooded.
     #[must_use]
     pub const fn is_large(&self) -> bool {
         self.payload.end.saturating_sub(self.payload.start) > BULK_THRESHOLD_BYTES
@@ -150,7 +161,7 @@ pub(crate) fn prefix(id: &MessageId) -> u64 {
     first.map_or(0, |first| u64::from_be_bytes(*first))
 }
 
-/// The first 4 bytes of an address or an id, as they appear in TREE and SUMMARY frames.
+/// The first 4 bytes of an address or an id, as they appear in TREE frames.
 pub(crate) const fn prefix_of([a, b, c, d, ..]: &[u8; 20]) -> [u8; 4] {
     [*a, *b, *c, *d]
 }

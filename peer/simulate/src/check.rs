@@ -6,7 +6,7 @@
 //!
 //! - A peer never has more links than allowed, and no link that one of its sides has not accepted.
 //! - A broadcast is never sent to a neighbor that is known to have it, unless that neighbor asked
-//!   for it. The application gets it once, and in its author's order unless it is marked as late.
+//!   for it. The application gets it once, and in its author's order.
 //! - A link is closed in favor of another one only when that one is up. A neighbor that has no
 //!   other link is not closed for being one too many.
 //! - While the tracker is up, no peer stays below two links.
@@ -16,13 +16,12 @@
 
 use std::collections::{HashMap, HashSet};
 
-use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Digest, Frame, IHave, Prefix};
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{Frame, Way};
 use easypeers_proto::{MessageId, PeerId};
 
 use crate::packet::Packet;
 use crate::time::{SECOND, Time};
-use easypeers_core::budget::MISSING;
 use easypeers_core::mesh::{Goodbye, Reason};
 use easypeers_core::message::Signed;
 
@@ -67,18 +66,12 @@ pub(crate) struct Checks {
     reported: HashMap<Side, u32>,
     /// Messages that the other side has, or that are on their way there.
     known: HashSet<(Side, MessageId)>,
-    /// Messages that the other side announced and that the peer has not delivered.
-    missing: HashMap<Side, Vec<MessageId>>,
+    /// How far the other side has said that it has got in each log.
+    positions: HashMap<(Side, LogId), u64>,
     /// The authors of all broadcasts that were sent on any link.
     authors: HashSet<PeerId>,
-    /// Messages that the other side asked for.
-    asked: HashSet<(Side, MessageId)>,
-    /// Messages that the other side asked for in a summary, which names them by a prefix of their
-    /// id.
-    asked_short: HashSet<(Side, Prefix)>,
-    /// For each peer and message, the list `has` of the first copy that the peer received. It names
-    /// the peers that already have the message.
-    has: HashMap<(u32, MessageId), Vec<Prefix>>,
+    /// The logs of which the other side has asked for a part.
+    asked: HashSet<(Side, LogId)>,
     /// The messages that each peer has delivered to its application.
     delivered: HashSet<(u32, MessageId)>,
     /// The highest sequence number that a peer has delivered, for each author and epoch (the
@@ -126,48 +119,44 @@ impl Checks {
         }
     }
 
-    /// Checks a packet that peer `p` sends on a link.
-    pub(crate) fn on_sent(&mut self, p: u32, side: Side, to: PeerId, packet: &Packet) -> Verdict {
+    /// Checks a packet that a peer sends on a link.
+    pub(crate) fn on_sent(&mut self, side: Side, to: PeerId, packet: &Packet) -> Verdict {
         match packet {
             Packet::Frame(Frame::Neighbor(_)) => {
                 self.accepted.insert(side);
             }
-            Packet::Gossip { message, .. } => return self.on_copy(p, side, to, message),
+            Packet::Gossip { way, message } => return self.on_copy(side, to, *way, message),
             Packet::Frame(_) => {}
         }
         Ok(())
     }
 
-    /// Checks a copy of a broadcast that peer `p` sends to its neighbor `to`. The neighbor must
+    /// Checks a copy of a broadcast that a peer sends to its neighbor `to`. The neighbor must
     /// either have asked for it, or not be known to have it.
-    fn on_copy(&mut self, p: u32, side: Side, to: PeerId, message: &Signed) -> Verdict {
-        let id = message.id;
-        let new = self.known.insert((side, id));
+    fn on_copy(&mut self, side: Side, to: PeerId, way: Way, message: &Signed) -> Verdict {
+        let new = self.known.insert((side, message.id));
         self.authors.insert(message.origin);
         let is_flooded = self.authors.len() > MAX_HONEST_AUTHORS_PER_PEER * self.run.size.max(1);
-        let [a, b, c, d, ..] = *id.as_bytes();
-        if self.asked.remove(&(side, id)) || self.asked_short.remove(&(side, [a, b, c, d])) {
-            return Ok(());
+        if way.is_fetched {
+            let is_asked = message
+                .log
+                .is_some_and(|log| self.asked.contains(&(side, log)));
+            return is_asked
+                .then_some(())
+                .ok_or("an answer that nobody has asked for");
         }
-        let named = self
-            .has
-            .get(&(p, id))
-            .is_some_and(|has| has.iter().any(|prefix| to.as_bytes().starts_with(prefix)));
+        let position = message.log.and_then(|log| self.positions.get(&(side, log)));
+        let has_it = !new || position.is_some_and(|have| *have >= message.sequence);
         match () {
-            () if !new && !is_flooded => Err("a copy to a neighbor that has it"),
+            () if has_it && !is_flooded => Err("a copy to a neighbor that has it"),
             () if message.origin == to => Err("a copy to its author"),
-            // Beacons, the periodic broadcasts that detect a split mesh, are exempt: peers forward
-            // them even to neighbors that `has` names.
-            () if named && message.kind != Kind::Beacon => {
-                Err("a copy to a peer that was named as having it")
-            }
             () => Ok(()),
         }
     }
 
-    /// Records a packet that peer `p` has received. `up` says whether the peer counts the link. Not
+    /// Records a packet that a peer has received. `up` says whether the peer counts the link. Not
     /// called for a broadcast that is refused unread.
-    pub(crate) fn on_taken(&mut self, p: u32, side: Side, up: bool, packet: &Packet) {
+    pub(crate) fn on_taken(&mut self, side: Side, up: bool, packet: &Packet) {
         match packet {
             Packet::Frame(Frame::Neighbor(neighbor)) => {
                 self.reported.insert(side, neighbor.links);
@@ -179,55 +168,19 @@ impl Checks {
                 self.reported.insert(side, pong.links);
             }
             _ if !up => {}
-            Packet::Gossip { message, has, .. } => {
+            Packet::Gossip { message, .. } => {
                 self.known.insert((side, message.id));
-                self.has
-                    .entry((p, message.id))
-                    .or_insert_with(|| has.clone());
             }
-            Packet::Frame(Frame::IHave(IHave { ids, .. })) => self.on_announced(p, side, ids),
-            Packet::Frame(Frame::Digest(Digest { ids, .. })) => {
-                self.known.extend(ids.iter().map(|id| (side, *id)));
+            Packet::Frame(Frame::Positions(positions)) => {
+                let list = positions.list.iter();
+                self.positions
+                    .extend(list.map(|position| ((side, position.log), position.have)));
             }
-            Packet::Frame(Frame::Pull(pull)) => {
-                self.asked.extend(pull.ids.iter().map(|id| (side, *id)));
-            }
-            Packet::Frame(Frame::Summary(summary)) if summary.asks => {
-                self.asked_short
-                    .extend(summary.ids.iter().map(|id| (side, *id)));
+            Packet::Frame(Frame::Want(want)) => {
+                self.asked.insert((side, want.log));
             }
             Packet::Frame(_) => {}
         }
-    }
-
-    /// Records message ids that a neighbor has announced. A peer remembers only a limited number of
-    /// announced messages that it lacks, so ids beyond that limit do not count as known.
-    fn on_announced(&mut self, p: u32, side: Side, ids: &[MessageId]) {
-        let missing = self.missing.entry(side).or_default();
-        // Ids that a hostile peer invented stay missing for ever. To save time, this cleanup stops
-        // once the list is known to exceed the limit.
-        let mut at = 0;
-        while at < missing.len() && at <= MISSING.per_link {
-            if self.delivered.contains(&(p, missing[at])) {
-                missing.swap_remove(at);
-            } else {
-                at += 1;
-            }
-        }
-        for id in ids {
-            let is_missing = !self.delivered.contains(&(p, *id));
-            if is_missing {
-                missing.push(*id);
-            }
-            if !is_missing || missing.len() <= MISSING.per_link {
-                self.known.insert((side, *id));
-            }
-        }
-    }
-
-    /// Records the arrival of a broadcast that the peer already has.
-    pub(crate) fn on_duplicate(&mut self, side: Side, id: MessageId) {
-        self.known.insert((side, id));
     }
 
     pub(crate) fn on_delivered(&mut self, p: u32, id: MessageId) -> Verdict {
@@ -235,15 +188,14 @@ impl Checks {
         new.then_some(()).ok_or("a message delivered twice")
     }
 
-    /// Checks that a delivered broadcast is its author's newest so far, unless it is marked as
-    /// `late`.
-    pub(crate) fn on_order(&mut self, p: u32, message: &Signed, late: bool) -> Verdict {
+    /// Checks that a delivered broadcast is its author's newest so far.
+    pub(crate) fn on_order(&mut self, p: u32, message: &Signed) -> Verdict {
         let highest = self.highest.entry((p, message.origin, message.epoch));
         let highest = highest.or_default();
         *highest = message.sequence.max(*highest);
-        (late || message.sequence == *highest)
+        (message.sequence == *highest)
             .then_some(())
-            .ok_or("a message out of order that is not marked as late")
+            .ok_or("a message out of order")
     }
 
     /// Checks that a peer may close this link. No goodbye means that the peer considers the
@@ -294,7 +246,7 @@ mod tests {
 
     use easypeers_proto::crypto::PublicKeys;
     use easypeers_proto::crypto::envelope::{Content, Kind};
-    use easypeers_proto::wire::frame::{Neighbor, Pull, Pushed};
+    use easypeers_proto::wire::frame::{Neighbor, Position, Positions, Want, Wish};
 
     use super::*;
 
@@ -304,7 +256,7 @@ mod tests {
         PeerId::new([number; 20])
     }
 
-    fn copy(has: Vec<Prefix>) -> Packet {
+    fn copy(is_fetched: bool) -> Packet {
         let message = Signed {
             id: MessageId::new([1; 20]),
             origin: peer(9),
@@ -316,14 +268,16 @@ mod tests {
             sequence: 1,
             user: None,
             lane: easypeers_proto::crypto::place::Lane::PLAIN,
+            log: Some(LogId(2)),
             place: None,
             bytes: vec![0; 8].into(),
             payload: 0..8,
         };
         Packet::Gossip {
-            hops: 0,
-            pushed: Pushed::Flood,
-            has,
+            way: Way {
+                is_fetched,
+                ..Way::default()
+            },
             message: Arc::new(message),
         }
     }
@@ -331,16 +285,22 @@ mod tests {
     #[test]
     fn a_copy_travels_along_a_link_once_unless_it_is_asked_for() {
         let mut checks = Checks::default();
-        let copy = copy(Vec::new());
-        assert!(checks.on_sent(1, HERE, peer(2), &copy).is_ok());
-        assert!(checks.on_sent(1, HERE, peer(2), &copy).is_err());
-        let ids = vec![MessageId::new([1; 20])];
-        checks.on_taken(1, HERE, true, &Packet::Frame(Pull { ids }.into()));
-        assert!(checks.on_sent(1, HERE, peer(2), &copy).is_ok());
-        assert!(checks.on_sent(1, HERE, peer(2), &copy).is_err());
+        let (copy, answer) = (copy(false), copy(true));
+        assert!(checks.on_sent(HERE, peer(2), &copy).is_ok());
+        assert!(checks.on_sent(HERE, peer(2), &copy).is_err());
+        assert!(checks.on_sent(HERE, peer(2), &answer).is_err());
+        let want = Want {
+            log: LogId(2),
+            after: 0,
+            through: 1,
+            since_ms: 0,
+        };
+        checks.on_taken(HERE, true, &Packet::Frame(want.into()));
+        assert!(checks.on_sent(HERE, peer(2), &answer).is_ok());
+        assert!(checks.on_sent(HERE, peer(2), &copy).is_err());
         // The receiver must not send it back.
-        checks.on_taken(2, (7, 1), true, &copy);
-        assert!(checks.on_sent(2, (7, 1), peer(1), &copy).is_err());
+        checks.on_taken((7, 1), true, &copy);
+        assert!(checks.on_sent((7, 1), peer(1), &copy).is_err());
     }
 
     #[test]
@@ -358,25 +318,31 @@ mod tests {
     fn a_copy_is_not_sent_to_a_peer_that_is_known_to_have_it() {
         let mut checks = Checks::default();
         let id = MessageId::new([1; 20]);
-        let ids = vec![id];
-        let announced = Packet::Frame(IHave { ids, pull: false }.into());
-        checks.on_taken(1, (1, 0), true, &announced);
-        checks.on_taken(1, (2, 0), true, &copy(vec![[3; 4]]));
-        let plain = copy(Vec::new());
+        let position = Position {
+            log: LogId(2),
+            have: 1,
+            kept: 1,
+            cost: 0,
+            wish: Wish::Open,
+            born_ms: 0,
+        };
+        let announced = Positions {
+            list: vec![position],
+            ..Positions::default()
+        };
+        checks.on_taken((1, 0), true, &Packet::Frame(announced.into()));
+        let plain = copy(false);
+        checks.on_taken((2, 0), true, &plain);
         assert!(
-            checks.on_sent(1, (1, 0), peer(1), &plain).is_err(),
+            checks.on_sent((1, 0), peer(1), &plain).is_err(),
             "announced"
         );
         assert!(
-            checks.on_sent(1, (2, 0), peer(2), &plain).is_err(),
+            checks.on_sent((2, 0), peer(2), &plain).is_err(),
             "came from"
         );
-        assert!(checks.on_sent(1, (3, 0), peer(3), &plain).is_err(), "named");
-        assert!(
-            checks.on_sent(1, (4, 0), peer(9), &plain).is_err(),
-            "author"
-        );
-        assert!(checks.on_sent(1, (5, 0), peer(5), &plain).is_ok());
+        assert!(checks.on_sent((4, 0), peer(9), &plain).is_err(), "author");
+        assert!(checks.on_sent((5, 0), peer(5), &plain).is_ok());
         assert!(checks.on_delivered(1, id).is_ok());
         assert!(checks.on_delivered(1, id).is_err(), "twice");
     }
@@ -392,18 +358,18 @@ mod tests {
             };
             Packet::Frame(neighbor.into())
         };
-        assert!(checks.on_sent(1, (7, 0), peer(2), &word(1)).is_ok());
+        assert!(checks.on_sent((7, 0), peer(2), &word(1)).is_ok());
         assert!(checks.on_up(7, true).is_err(), "one side only");
-        assert!(checks.on_sent(2, (7, 1), peer(1), &word(1)).is_ok());
+        assert!(checks.on_sent((7, 1), peer(1), &word(1)).is_ok());
         assert!(checks.on_up(7, true).is_ok());
         assert!(checks.on_up(7, false).is_err(), "not admitted there");
         let full = Goodbye {
             reason: Reason::Full,
             peers: Vec::new(),
         };
-        checks.on_taken(1, (7, 0), true, &word(1));
+        checks.on_taken((7, 0), true, &word(1));
         assert!(checks.on_close((7, 0), Some(&full)).is_err());
-        checks.on_taken(1, (7, 0), true, &word(2));
+        checks.on_taken((7, 0), true, &word(2));
         assert!(checks.on_close((7, 0), Some(&full)).is_ok());
     }
 }

@@ -7,15 +7,12 @@
 //! the peer that made the offer, and 1 at the peer that answered. A side is *admitted* once it has
 //! authenticated the other.
 
-use easypeers_core::mesh::{self, LinkId};
 use easypeers_core::signal;
-use easypeers_proto::MessageId;
 use rand::RngExt;
 
-use crate::check;
 use crate::event::Event;
 use crate::network::Stage;
-use crate::packet::{Arrived, Packet};
+use crate::packet::Packet;
 use crate::time::{MS, Time};
 use crate::turn;
 use crate::world::World;
@@ -70,35 +67,18 @@ pub(crate) fn expire(world: &mut World, answer: u32, offerer: bool) {
 }
 
 /// Delivers the stored packet `parcel` to one side of a connection. It is discarded unless that
-/// side is admitted. A broadcast that the peer already has is only reported as a duplicate.
+/// side is admitted.
 pub(crate) fn arrive(world: &mut World, conn: u32, side: usize, parcel: u32) {
     let p = world.network.peer_at(conn, side);
-    let link = LinkId(conn.into());
     let admitted = world.network.stage_at(conn, side) == Stage::Admitted;
     if !world.peers[p].hostile {
         world.costs.arrival();
     }
-    let node = world.peers[p].node.as_ref();
-    let knows = |id: &MessageId| node.is_some_and(|node| node.knows(id));
-    match world.packets.arrive(parcel, admitted, knows) {
-        Some(Arrived::Duplicate(id)) => {
-            world.broadcasts.count_copy(&id);
-            if check::ON {
-                world.checks.on_duplicate((conn, side), id);
-            }
-            let input = mesh::Input::Duplicate { link, id };
-            turn::take(world, p, |turn| {
-                turn.receive(conn);
-                turn.mesh(input);
-            });
+    if let Some(packet) = world.packets.arrive(parcel, admitted) {
+        if let Packet::Gossip { message, .. } = &packet {
+            world.broadcasts.count_copy(&message.id);
         }
-        Some(Arrived::Packet(packet)) => {
-            if let Packet::Gossip { message, .. } = &packet {
-                world.broadcasts.count_copy(&message.id);
-            }
-            turn::take(world, p, |turn| turn.on_packet(conn, side, packet));
-        }
-        None => {}
+        turn::take(world, p, |turn| turn.on_packet(conn, side, packet));
     }
 }
 

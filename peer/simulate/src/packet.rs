@@ -10,9 +10,9 @@ use easypeers_core::message::Signed;
 // The envelope of a GOSSIP frame stays decoded, because a thousand receivers would decode the same
 // bytes.
 pub(crate) use easypeers_core::peer::Outgoing as Packet;
+use easypeers_proto::PeerId;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Frame, Gossip, IHave};
-use easypeers_proto::{MessageId, PeerId};
+use easypeers_proto::wire::frame::{Frame, Gossip};
 use slab::Slab;
 
 use crate::index::index;
@@ -39,27 +39,15 @@ pub(crate) fn is_control(packet: &Packet) -> bool {
 pub(crate) fn is_relayed(packet: &Packet, me: PeerId, is_ours: impl Fn(&[u8]) -> bool) -> bool {
     let frame = match packet {
         Packet::Gossip { message, .. } => return message.origin != me,
-        Packet::Frame(Frame::Summary(summary)) => {
-            return !summary.asks && !summary.ids.iter().any(|prefix| is_ours(prefix));
-        }
         Packet::Frame(frame) => frame,
     };
     match frame {
-        Frame::IHave(IHave { ids, .. }) => !ids.iter().any(|id| is_ours(id.as_bytes())),
         Frame::Chunk(chunk) => !is_ours(chunk.message.as_bytes()),
         Frame::Who(_) | Frame::Keys(_) => true,
         Frame::Route(route) => route.sealed.from != me,
         Frame::Ack(ack) => ack.from != me,
         _ => false,
     }
-}
-
-/// A packet that arrived.
-#[derive(Debug)]
-pub(crate) enum Arrived {
-    /// A copy of a broadcast that the receiver already has.
-    Duplicate(MessageId),
-    Packet(Packet),
 }
 
 #[derive(Debug)]
@@ -91,16 +79,9 @@ impl Packets {
                     described = SDP_BYTES;
                 }
             }
-            Packet::Gossip {
-                hops,
-                pushed,
-                has,
-                message,
-            } => {
+            Packet::Gossip { way, message } => {
                 let gossip = Gossip {
-                    hops: *hops,
-                    pushed: *pushed,
-                    has: has.clone(),
+                    way: *way,
                     envelope: Arc::clone(&message.bytes),
                 };
                 Frame::from(gossip).encode(&mut self.scratch);
@@ -131,58 +112,41 @@ impl Packets {
         }
     }
 
-    /// Takes the packet for one of its receivers. Returns `None` unless it is `wanted`. `knows`
-    /// says whether the receiver already has a broadcast.
-    pub(crate) fn arrive(
-        &mut self,
-        parcel: u32,
-        wanted: bool,
-        knows: impl FnOnce(&MessageId) -> bool,
-    ) -> Option<Arrived> {
+    /// Takes the packet for one of its receivers. Returns `None` unless it is `wanted`.
+    pub(crate) fn arrive(&mut self, parcel: u32, wanted: bool) -> Option<Packet> {
         let waiting = self.parcels.get_mut(parcel as usize)?;
         waiting.receivers -= 1;
-        let last = waiting.receivers == 0;
-        let known = match &waiting.packet {
-            Packet::Gossip { message, .. } if wanted && knows(&message.id) => Some(message.id),
-            _ => None,
-        };
-        let shared = (wanted && !last && known.is_none()).then(|| waiting.packet.clone());
-        let whole = if last {
-            let parcel = self.parcels.try_remove(parcel as usize);
-            parcel.map(|parcel| parcel.packet)
-        } else {
-            shared
-        };
-        match known {
-            Some(id) => Some(Arrived::Duplicate(id)),
-            None => whole.filter(|_| wanted).map(Arrived::Packet),
+        if waiting.receivers > 0 {
+            return wanted.then(|| waiting.packet.clone());
         }
+        let last = self.parcels.try_remove(parcel as usize);
+        last.map(|parcel| parcel.packet).filter(|_| wanted)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use easypeers_proto::wire::frame::Pull;
+    use easypeers_proto::wire::frame::Positions;
 
     use super::*;
 
     #[test]
     fn a_packet_reaches_each_receiver_once() {
         let mut packets = Packets::default();
-        let packet = Packet::Frame(Pull { ids: Vec::new() }.into());
+        let packet = Packet::Frame(Positions::default().into());
         assert!(packets.frame_len(&packet) > FRAME_HEADER_BYTES);
         let parcel = packets.insert(packet);
         packets.set_receivers(parcel, 3);
-        assert!(packets.arrive(parcel, true, |_| false).is_some());
-        assert!(packets.arrive(parcel, false, |_| false).is_none(), "closed");
-        assert!(packets.arrive(parcel, true, |_| false).is_some());
-        assert!(packets.arrive(parcel, true, |_| false).is_none(), "gone");
+        assert!(packets.arrive(parcel, true).is_some());
+        assert!(packets.arrive(parcel, false).is_none(), "closed");
+        assert!(packets.arrive(parcel, true).is_some());
+        assert!(packets.arrive(parcel, true).is_none(), "gone");
     }
 
     #[test]
     fn a_packet_without_receivers_is_forgotten() {
         let mut packets = Packets::default();
-        let parcel = packets.insert(Packet::Frame(Pull { ids: Vec::new() }.into()));
+        let parcel = packets.insert(Packet::Frame(Positions::default().into()));
         packets.set_receivers(parcel, 0);
         assert!(packets.parcels.is_empty());
     }

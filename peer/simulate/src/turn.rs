@@ -192,13 +192,8 @@ impl Turn<'_> {
                         .on_pieces(self.node.clocks(), Pieces::new(&data));
                 }
                 Output::Answer(call, result) => self.on_answer(call, result.ok()),
-                Output::Broadcast {
-                    message,
-                    hops,
-                    is_late,
-                    ..
-                } => {
-                    self.on_broadcast(&message, hops, is_late);
+                Output::Broadcast { message, hops, .. } => {
+                    self.on_broadcast(&message, hops);
                 }
                 Output::Direct(delivery) => self.on_direct(&delivery),
                 Output::Connect(_) | Output::Disconnect(_) => {

@@ -9,11 +9,11 @@
 //! | public keys of the author | 64 |
 //! | epoch | number: milliseconds since 1970 when the author started |
 //! | time | number: milliseconds since the epoch |
-//! | sequence | number: counts the author's messages since the epoch |
+//! | sequence | number: counts the messages of its log, or else the author's other messages, since the epoch |
 //! | user | 3, with flag 2 |
 //! | lane | 4, with flag 4 |
 //! | recipient | 20 and a number, with flag 8 |
-//! | [place](super::place) | two numbers with flag 16, or 4 with flag 32 |
+//! | [place](super::place) | two numbers, and a third with flag 16 or 4 bytes with flag 32 |
 //! | payload | up to the signature |
 //! | signature | 64: Ed25519 over a label and all bytes before it |
 //!
@@ -28,7 +28,7 @@ use std::ops::Range;
 use sha1::{Digest, Sha1};
 
 use super::pass::UserMark;
-use super::place::{Lane, Place};
+use super::place::{Lane, Order, Place};
 use super::{Identity, PublicKeys, RecentKeys, Signature};
 use crate::id::ID_LEN;
 use crate::varint::{self, ReadError, Reader};
@@ -131,7 +131,7 @@ pub struct Draft<'a> {
     pub content: Content,
     /// When the author started, in milliseconds since 1970 (Unix time).
     pub epoch: u64,
-    /// The number of this message among those that the author has sent since `epoch`.
+    /// The number of this message in its [log](super::place), or else among the other messages that the author has sent since `epoch`.
     pub sequence: u64,
     /// When the message was sent, in milliseconds since 1970. Not before the epoch.
     pub time_ms: u64,
@@ -209,16 +209,18 @@ impl<'a> Draft<'a> {
             out.extend_from_slice(address.as_bytes());
             varint::write(behind, &mut out);
         }
-        match self.place {
-            None => {}
-            Some(Place::Ordered { distance, age_ms }) => {
-                flags |= ORDERED;
-                varint::write(distance, &mut out);
-                varint::write(age_ms, &mut out);
-            }
-            Some(Place::Latest(key)) => {
-                flags |= LATEST;
-                out.extend_from_slice(&key.to_be_bytes());
+        if let Some(place) = self.place {
+            varint::write(place.gap_ms, &mut out);
+            varint::write(place.ahead_ms, &mut out);
+            match place.order {
+                Order::After(distance) => {
+                    flags |= ORDERED;
+                    varint::write(distance, &mut out);
+                }
+                Order::Latest(key) => {
+                    flags |= LATEST;
+                    out.extend_from_slice(&key.to_be_bytes());
+                }
             }
         }
         out[SIGNATURE_LABEL.len() + 1] = flags;
@@ -256,7 +258,7 @@ impl<'a> Envelope<'a> {
             0 => (Kind::Broadcast, HAS_LANE | ORDERED | LATEST),
             1 => (Kind::Direct, HAS_RECIPIENT),
             2 => (Kind::Manifest, HAS_LANE | ORDERED | LATEST),
-            3 => (Kind::Bridged, 0),
+            3 => (Kind::Bridged, ORDERED),
             4 => (Kind::Part, HAS_LANE | HAS_RECIPIENT),
             5 => (Kind::Beacon, 0),
             6 => (Kind::Lookup, 0),
@@ -283,11 +285,15 @@ impl<'a> Envelope<'a> {
             let (address, behind) = (reader.peer_id()?, reader.u64()?);
             draft.recipient = Some(Recipient { address, behind });
         }
-        if has(ORDERED) {
-            let (distance, age_ms) = (reader.u64()?, reader.u64()?);
-            draft.place = Some(Place::Ordered { distance, age_ms });
-        } else if has(LATEST) {
-            draft.place = Some(Place::Latest(u32::from_be_bytes(reader.array()?)));
+        if has(ORDERED | LATEST) {
+            draft.place = Some(Place {
+                gap_ms: reader.u64()?,
+                ahead_ms: reader.u64()?,
+                order: match has(ORDERED) {
+                    true => Order::After(reader.u64()?),
+                    false => Order::Latest(u32::from_be_bytes(reader.array()?)),
+                },
+            });
         }
         draft.payload = reader.rest();
         if draft.payload.len() > MAX_PAYLOAD {
@@ -381,9 +387,10 @@ pub(crate) mod tests {
     pub(crate) fn draft(payload: &[u8]) -> Draft<'_> {
         let epoch = 1_800_000_000_000;
         Draft {
-            place: Some(Place::Ordered {
-                distance: 1,
-                age_ms: 5000,
+            place: Some(Place {
+                gap_ms: 5000,
+                ahead_ms: 2,
+                order: Order::After(1),
             }),
             ..Draft::new(Kind::Broadcast, (epoch, 300), epoch + 86_400_000, payload)
         }
@@ -403,7 +410,10 @@ pub(crate) mod tests {
         let latest = Draft {
             user: USER,
             lane: Lane(u32::MAX),
-            place: Some(Place::Latest(7)),
+            place: Some(Place {
+                order: Order::Latest(7),
+                ..Place::FIRST
+            }),
             ..plain
         };
         for draft in [plain, direct, latest] {

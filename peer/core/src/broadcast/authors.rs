@@ -1,20 +1,14 @@
-//! Limits the rate of each author's broadcasts, and detects replays by their sequence numbers.
+//! Limits the rate of each author's broadcasts.
 //!
-//! A message is either *pushed* to us unrequested, or *pulled* at our request, and each way has its
-//! own limit. A *stranger* is an author that we have no record of yet. The module `strangers`
-//! limits how many of those are accepted.
-//!
-//! The table of authors guarantees that no message is delivered twice. An author stays in it until
-//! all its messages are too old to be accepted again. No author is evicted: when the table is full,
-//! new authors are refused.
+//! Pushed and fetched messages have separate limits. A *stranger* is an author that we have no
+//! record of yet, and the module `strangers` limits how many of those are accepted. No author is
+//! evicted: when the table is full, new authors are refused.
 
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
-use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::MAX_DIGEST;
 
-use super::cache;
+use super::KEPT_FOR;
 use super::interface::{Headline, Refusal};
 use super::strangers::{self, Context, Strangers};
 use crate::expiring_map::ExpiringMap;
@@ -23,39 +17,20 @@ use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::rate::Rate;
 use crate::time::{Mono, Short};
-use crate::window::LongWindow;
 
 /// How long an author is remembered after its last message. This is twice the allowed clock skew,
 /// because a timestamp may be ahead by that skew, and stays acceptable for as long again.
 pub(super) const AUTHOR_TTL: Duration = Duration::from_secs(600);
 
 /// The most authors that are remembered.
-pub(super) const MAX_AUTHORS: u32 = 65_536;
+const MAX_AUTHORS: u32 = 65_536;
 
 // The limits on strangers must keep the table from filling up.
 const _: () = assert!(
     max_remembered(strangers::PUSHED_STRANGER_RATE)
-        + max_remembered(strangers::PULLED_STRANGER_RATE)
+        + max_remembered(strangers::FETCHED_STRANGER_RATE)
         <= MAX_AUTHORS as f32,
     "new authors come in faster than old ones are forgotten"
-);
-
-// Digests are compared at least every 30 s. A missed message must stay in the cache that long,
-// however many authors an attacker invents.
-const _: () = assert!(
-    strangers::PUSHED_STRANGER_RATE.burst
-        + strangers::PULLED_STRANGER_RATE.burst
-        + 30.0
-            * (strangers::PUSHED_STRANGER_RATE.per_second
-                + strangers::PULLED_STRANGER_RATE.per_second)
-        <= cache::MAX_ENTRIES as f32,
-    "new authors push out what is kept for others"
-);
-
-// The replay window must cover every message that we could still pull from a neighbour's cache.
-const _: () = assert!(
-    LongWindow::WIDTH >= cache::MAX_ENTRIES as u64,
-    "messages are kept for others that refuse them"
 );
 
 /// The most authors that this rate of strangers adds to the table. An author that sends again just
@@ -69,14 +44,12 @@ const fn max_remembered(rate: Rate) -> f32 {
 /// keys are free too.
 type AuthorId = (PeerId, u64);
 
-/// The rate limits and the replay window of one author.
+/// The rate limits of one author.
 #[derive(Debug)]
 struct Author {
-    /// The tokens for pushed and for pulled messages, as of `heard`.
+    /// The tokens for pushed and for fetched messages, as of `heard`.
     tokens: [f32; 2],
     heard: Short,
-    /// The recent sequence numbers that we have seen.
-    window: LongWindow,
 }
 
 /// The authors heard in the last ten minutes.
@@ -84,21 +57,20 @@ struct Author {
 pub(super) struct Authors {
     by_id: ExpiringMap<AuthorId, Author>,
     strangers: Strangers,
-    /// Each author's limits for pushed and for pulled messages.
+    /// Each author's limits for pushed and for fetched messages.
     ///
-    /// Pulls are limited so that an author cannot evade its rate by announcing. The burst for pulls
-    /// covers all the messages that one comparison of caches can list, so that we can
-    /// resynchronise.
+    /// Fetching is limited so that an author cannot evade its rate by positions. The burst covers
+    /// all that an author may send while its messages are kept.
     rates: [Rate; 2],
 }
 
 impl Authors {
     pub(super) fn new(rate: Rate) -> Self {
-        let listed = MAX_DIGEST as f32;
+        let kept = rate.burst + rate.per_second * KEPT_FOR.as_secs_f32();
         Self {
             by_id: ExpiringMap::new(MAX_AUTHORS, AUTHOR_TTL),
             strangers: Strangers::new(),
-            rates: [rate, Rate::new(rate.per_second, rate.burst.max(listed))],
+            rates: [rate, Rate::new(rate.per_second, kept)],
         }
     }
 
@@ -119,24 +91,13 @@ impl Authors {
         self.strangers.forget_link(link);
     }
 
-    /// Whether unusually many new authors have appeared recently.
-    pub(super) fn has_surge(&self, now: Mono) -> bool {
-        self.strangers.has_surge(now)
-    }
-
-    /// Whether we can afford to pull new authors' messages that we do not need ourselves.
-    pub(super) fn has_spare_pulls(&self, now: Mono) -> bool {
-        self.strangers.has_spare_pulls(now)
-    }
-
     /// Whether to flood a new author's first message along all links. Each member then gets it from
     /// several neighbours, which `strangers` counts as *backing* for the author.
     ///
-    /// Flooding costs five times the traffic. It is therefore done only for the first few authors
-    /// of a busy room, or when the allowance for strangers without backing is about to run out.
-    pub(super) fn needs_backing(&self, now: Mono, is_busy: bool) -> bool {
-        const MAX_FLOODED_AUTHORS: usize = 24;
-        (is_busy && self.by_id.len() <= MAX_FLOODED_AUTHORS) || self.strangers.is_nearly_full(now)
+    /// Flooding costs five times the traffic. It is therefore done only when the allowance for
+    /// strangers without backing is about to run out.
+    pub(super) fn needs_backing(&self, now: Mono) -> bool {
+        self.strangers.is_nearly_full(now)
     }
 
     /// Whether other members are likely to accept one more stranger's answer to a lookup.
@@ -156,17 +117,7 @@ impl Authors {
             let is_allowed = context.is_from_author || self.strangers.allows(now, message, context);
             return (!is_allowed || self.by_id.is_full()).then_some(Refusal::Stranger);
         };
-        // Beacons, which check that the mesh is connected, have their own limit and skip the replay
-        // check. Otherwise an attacker could use up a sequence number at one neighbour, which would
-        // then refuse a beacon that everybody else accepts.
-        let is_numbered = message.kind != Kind::Beacon;
-        if is_numbered && author.window.has(message.sequence) != Some(false) {
-            Some(Refusal::Repeated)
-        } else if author.tokens(now, self.rates, context.asked) < 1.0 {
-            Some(Refusal::OverRate)
-        } else {
-            None
-        }
+        (author.tokens(now, self.rates, context.asked) < 1.0).then_some(Refusal::OverRate)
     }
 
     /// Records an accepted message. Returns whether its author is new.
@@ -174,15 +125,14 @@ impl Authors {
         let asked = context.asked;
         let id = (message.origin, message.epoch);
         if let Some(author) = self.by_id.get_mut(&id) {
-            author.note(now, self.rates, message.sequence, asked);
+            author.note(now, self.rates, asked);
             return false;
         }
         let mut author = Author {
             tokens: self.rates.map(|rate| rate.burst),
             heard: now.into(),
-            window: LongWindow::new(),
         };
-        author.note(now, self.rates, message.sequence, asked);
+        author.note(now, self.rates, asked);
         self.expire(now);
         self.by_id.insert(now, id, author);
         self.strangers.accept(now, message, context);
@@ -210,22 +160,21 @@ impl Authors {
 }
 
 impl Author {
-    /// Records a sequence number, and takes a token from the limit for pulled messages if `asked`,
+    /// Takes a token from the limit for fetched messages if `asked`,
     /// or else from the limit for pushed ones.
-    fn note(&mut self, now: Mono, rates: [Rate; 2], sequence: u64, asked: bool) {
+    fn note(&mut self, now: Mono, rates: [Rate; 2], asked: bool) {
         self.tokens = [false, true].map(|of| {
             let tokens = self.tokens(now, rates, of);
             if of == asked { tokens - 1.0 } else { tokens }
         });
         self.heard = now.into();
-        self.window.note(sequence);
     }
 
-    /// The tokens that are available now for pulled messages if `asked`, or else for pushed ones.
-    fn tokens(&self, now: Mono, [pushed, pulled]: [Rate; 2], asked: bool) -> f32 {
+    /// The tokens that are available now for fetched messages if `asked`, or else for pushed ones.
+    fn tokens(&self, now: Mono, [pushed, fetched]: [Rate; 2], asked: bool) -> f32 {
         let passed = now.saturating_sub(self.heard.into());
         if asked {
-            pulled.refill(self.tokens[1], passed)
+            fetched.refill(self.tokens[1], passed)
         } else {
             pushed.refill(self.tokens[0], passed)
         }

@@ -1,218 +1,283 @@
-//! Handles a broadcast from a neighbour. A new one is checked against the limits, delivered, cached
-//! and forwarded. A duplicate is counted, and a refused one may earn the neighbour a penalty.
-//!
-//! A broadcast is either *pushed* to us unrequested, or *pulled* at our request after a neighbour
-//! has *announced* its id. Pushes normally follow a spanning tree, to which a link can be added
-//! (*grafted*) or from which it can be removed (*pruned*).
-//!
-//! A *manifest* stands for a large message, whose content is fetched afterwards. A *beacon* checks
-//! that the mesh is connected, and a *lookup* searches for a member. Neither of these two goes to
-//! the application. A *bridged* message is one that a member has republished for a peer of
-//! Easypeers 1.
-//!
-//! This file also completes the periodic comparison of two neighbours' caches (their *digests*).
+//! Handles a broadcast from a neighbour. A new one is checked against the limits, added to its log,
+//! delivered and forwarded. A refused one may earn the neighbour a penalty.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{IHave, MAX_MESSAGES, Pushed};
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{Chunk, Way};
 
-use super::large::Started;
-use super::order::Complete;
+use super::inbox::Delivery;
+use super::log::{Entry, weight};
 use super::strangers::Context;
-use super::{
-    Arrival, Broadcast, DEPRIVED_THRESHOLD, Headline, MAX_QUEUE_TIME_MS, Output, Passing, Refusal,
-    Source, digests, is_timely, send,
-};
+use super::{Arrival, Broadcast, Headline, Output, Refusal, our_time};
 use crate::count::add;
-use crate::message::{HOP_LIMIT, LinkId};
-use crate::neighbors::{Neighbors, Penalty};
-use crate::time::{Mono, Now};
+use crate::message::{HOP_LIMIT, Signed};
+use crate::neighbors::{CLOCK_TOLERANCE_MS, Link, Neighbors, Penalty};
+use crate::time::{Mono, Now, ms};
+
+/// How long a message may have waited in a neighbour's send queue.
+const MAX_QUEUE_TIME_MS: u64 = 60 * 1000;
+
+/// A fetched message is *missed*, and not merely delayed, if it is older than this plus four round
+/// trips.
+const MAX_DELAY: Duration = Duration::from_secs(1);
+
+/// After this time in the room, no message from before our start is still on its way to us.
+const SETTLING_TIME: Duration = Duration::from_secs(15);
+
+/// Whether a message's timestamp is close enough to `wall_ms`, allowing for `waited_ms` in a queue.
+const fn is_timely(wall_ms: u64, message: &Headline, waited_ms: u64) -> bool {
+    wall_ms.abs_diff(message.time_ms) <= CLOCK_TOLERANCE_MS.saturating_add(waited_ms)
+}
 
 impl Broadcast {
-    /// Returns the reason to refuse a broadcast that is not [known](Self::knows), if there is one.
-    /// Call this before verifying the signature, which is by far the most expensive step.
+    /// Returns the reason to refuse a broadcast, if there is one. Call this before verifying the
+    /// signature, which is by far the most expensive step.
     #[must_use]
     pub fn refusal(&self, now: Now, neighbors: &Neighbors, message: &Headline) -> Option<Refusal> {
-        if self.large.is_queued(&message.id) {
-            // This manifest passed the checks before it was queued. Its timestamp might fail them
-            // by now.
-            return (!self.was_asked_for(message)).then_some(Refusal::NoRoom);
+        let is_known = match message.log {
+            Some(id) => (self.logs.get(id)).is_some_and(|log| log.contains(message.sequence)),
+            None => self.seen.contains(&message.id),
+        };
+        if is_known {
+            Some(Refusal::Duplicate)
+        } else if !is_timely(now.wall_ms, message, 0) {
+            Some(Refusal::OtherTime)
+        } else {
+            let context = self.context(now.mono, neighbors, message);
+            self.authors.refusal(now.mono, message, context)
         }
-        if !is_timely(now.wall_ms, message, 0) {
-            return Some(Refusal::OtherTime);
-        }
-        if self.large.has_lost(&message.id) {
-            // We accepted this manifest before, so `authors` would refuse it as a duplicate.
-            return None;
-        }
-        let context = self.context(now.mono, neighbors, message);
-        self.authors.refusal(now.mono, message, context)
     }
 
     fn context(&self, now: Mono, neighbors: &Neighbors, message: &Headline) -> Context {
-        let link = neighbors.get(message.link);
+        let log = message.log.and_then(|id| self.logs.get(id));
+        let mut remotes = log.into_iter().flat_map(|log| log.remotes.iter());
+        let remote = log.and_then(|log| log.remotes.get(&message.link));
         Context {
-            asked: self.was_asked_for(message),
+            asked: message.way.is_fetched && remote.is_some_and(|remote| remote.was_asked),
             is_from_author: neighbors.is_run_of(message.link, message.origin, message.epoch),
-            announced: self.missing.is_announced(&message.id, message.link),
-            up_since: link.and_then(|link| link.up_since()).unwrap_or(now),
-            mesh_links: neighbors.mesh_links().count(),
+            announced: remotes.any(|(link, remote)| *link != message.link && remote.have > 0),
+            up_since: (neighbors.get(message.link).and_then(Link::up_since)).unwrap_or(now),
         }
     }
 
-    /// Whether the neighbour has marked this message as pulled, and it is indeed one that we are
-    /// missing.
-    fn was_asked_for(&self, message: &Headline) -> bool {
-        message.pushed == Pushed::Pulled && self.missing.has(&message.id)
-    }
-
-    /// Handles a broadcast whose signature is valid: accepts or refuses it, and then delivers,
-    /// caches and forwards it.
+    /// Handles a broadcast whose signature is valid.
     pub(super) fn on_gossip(&mut self, clocks: Now, neighbors: &Neighbors, arrival: Arrival) {
-        let Arrival {
-            link,
-            hops,
-            pushed,
-            mut has,
-            message,
-        } = arrival;
+        let Arrival { link, way, message } = arrival;
         let now = clocks.mono;
-        if !neighbors.is_up(link) || message.origin == neighbors.me() {
-            if neighbors.is_up(link) && message.kind != Kind::Bridged {
-                // We sent this message before a restart. Remember its id, or we would pull it again
-                // whenever we compare caches with a neighbour.
-                self.note_seen(now, message.id);
-                self.missing.remove(&message.id);
-            }
-            add(&mut self.counters.rejected, 1);
-            return;
-        }
-        if self.knows(&message.id) {
-            return self.on_duplicate(now, neighbors, link, message.id);
-        }
-        let headline = Headline::new(link, hops, pushed, &message);
+        let headline = Headline::new(link, way, &message);
         if let Some(refusal) = self.refusal(clocks, neighbors, &headline) {
             return self.on_refused(clocks, neighbors, &headline, refusal);
         }
-        let hops = hops.saturating_add(1);
-        // A message that we pulled because the tree lost it is live traffic and not history, so it
-        // counts as pushed.
-        let is_pushed = pushed != Pushed::Pulled || self.missing.is_awaited(&message.id);
-        // A manifest whose download cannot start is not marked as seen, so that we can accept it
-        // later.
-        if message.kind == Kind::Manifest {
-            match self.large.start(now, link, hops, &message, &mut self.out) {
-                Started::Yes => {}
-                Started::Later => {
-                    let out = &mut self.out;
-                    return self
-                        .order
-                        .on_accepted(clocks, neighbors, &message, is_pushed, out);
-                }
-                Started::No => {
-                    return self.on_refused(clocks, neighbors, &headline, Refusal::NoRoom);
-                }
-            }
+        // A log of our earlier run is kept for others like any other.
+        let is_ours = message.origin == neighbors.me()
+            && (message.log.is_none() || message.epoch == neighbors.epoch());
+        if is_ours || !neighbors.is_up(link) {
+            return add(&mut self.counters.rejected, 1);
         }
         let context = self.context(now, neighbors, &headline);
-        let asked = context.asked;
         let is_first = self.authors.note(now, &headline, context);
-        self.note_seen(now, message.id);
-        // We expected this message along the tree, but had to pull it.
-        let late = asked && self.missing.is_awaited(&message.id);
-        // Beacons are always flooded and come in bursts, so they would distort the measured rate.
-        if is_pushed && message.kind != Kind::Beacon {
-            let is_far = neighbors.link_to(message.origin).is_none();
-            self.traffic.note(now, is_far);
-        }
-        self.order
-            .on_accepted(clocks, neighbors, &message, is_pushed, &mut self.out);
-        let is_overdue = self.missing.is_overdue(&message.id);
-        let announced = self.missing.remove(&message.id);
-        if late {
-            self.on_tree_loss(now, neighbors, link, is_overdue);
-        }
-        // Learn a route to the author. A bridged message shows only the route to its bridge, and
-        // nobody replies to a beacon.
-        if !matches!(message.kind, Kind::Bridged | Kind::Beacon) {
-            self.out.push(Output::AuthorSeen {
-                message: Arc::clone(&message),
-                link,
-                hops,
-            });
-        }
-        let mut source = Source {
-            link,
-            announced,
-            is_resync: asked && !late,
-            is_first,
+        let way = Way {
+            // Each member forwards a message once, so it cannot loop. Dropping it at the hop limit
+            // would let an attacker suppress it with a high hop count.
+            hops: way.hops.saturating_add(1).min(HOP_LIMIT),
+            cost: way.cost.saturating_add(self.tree.link_cost(link)),
+            born_ms: our_time(clocks, neighbors, link, way.born_ms),
+            is_fetched: context.asked,
         };
-        if message.kind == Kind::Beacon {
-            // A member that hears no beacons drops its neighbours. So a beacon is always flooded,
-            // even if we pulled it, and a forged `has` (the list of members that already have a
-            // copy) must not exclude anybody.
-            has.clear();
-            source.is_resync = false;
+        let arrival = Arrival { link, way, message };
+        // A bridged message shows only the route to its bridge, and nobody replies to a beacon.
+        if !matches!(headline.kind, Kind::Bridged | Kind::Beacon) {
+            self.out.push(Output::AuthorSeen(arrival.clone()));
         }
-        let passing = Passing {
-            source,
-            hops,
-            has,
-            message,
-        };
-        match passing.message.kind {
-            Kind::Beacon => return self.out.push(Output::Beacon(Box::new(passing))),
-            // A large message is delivered only when its content has arrived.
-            Kind::Manifest => {}
-            Kind::Lookup
-                if passing.message.is_question() && !self.authors.may_answer_lookup(now) => {}
-            Kind::Lookup => self.out.push(Output::Lookup(Arc::clone(&passing.message))),
-            _ => {
-                let complete = Complete {
-                    message: Arc::clone(&passing.message),
-                    hops,
-                    data: None,
-                };
-                self.order.on_complete(clocks, complete, &mut self.out);
+        if let Some(id) = headline.log {
+            let needs_backing = is_first && self.authors.needs_backing(now);
+            self.append(clocks, neighbors, id, &arrival, needs_backing);
+            if context.is_from_author {
+                self.confirm_promptly(now, link);
             }
-        }
-        self.cache.insert(now, hops, Some(link), &passing.message);
-        let time_ms = passing.message.time_ms;
-        if !(passing.source.is_resync && self.postpones(clocks, neighbors, link, time_ms)) {
-            self.pass_on(now, neighbors, passing);
-        }
-    }
-
-    /// Forwards an accepted broadcast to the neighbours.
-    pub(super) fn pass_on(&mut self, now: Mono, neighbors: &Neighbors, passing: Passing) {
-        let Passing {
-            source,
-            hops,
-            has,
-            message,
-        } = passing;
-        // Each member forwards a message once, so it cannot loop. Dropping it at the hop limit
-        // would let an attacker suppress it with a high hop count.
-        let hops = hops.min(HOP_LIMIT);
-        self.push(now, neighbors, Some(source), hops, has, &message);
-    }
-
-    /// Handles another copy of a known broadcast. If the copy is a manifest, its sender becomes a
-    /// further source of the content.
-    pub(super) fn on_duplicate(
-        &mut self,
-        now: Mono,
-        neighbors: &Neighbors,
-        link: LinkId,
-        id: MessageId,
-    ) {
-        if neighbors.get(link).is_none() {
             return;
         }
-        add(&mut self.counters.duplicates, 1);
-        self.large.add_source(now, link, id, &mut self.out);
+        self.seen.insert(now, headline.id, ());
+        if headline.kind == Kind::Beacon {
+            return self.out.push(Output::Beacon(arrival));
+        }
+        if !arrival.message.is_question() || self.authors.may_answer_lookup(now) {
+            self.out.push(Output::Lookup(Arc::clone(&arrival.message)));
+        }
+        self.push(now, neighbors, &arrival.message, way, Some(link), false);
+    }
+
+    /// Adds an accepted message to its log, forwards it, and gives it to the application if that
+    /// wants it.
+    fn append(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        id: LogId,
+        arrival: &Arrival,
+        must_flood: bool,
+    ) {
+        let (now, start) = (clocks.mono, self.logs.start(clocks));
+        let &Arrival {
+            link,
+            way,
+            ref message,
+        } = arrival;
+        let max_age = MAX_DELAY + neighbors.median_round_trip() * 4;
+        let is_missed = way.is_fetched && way.born_ms.saturating_add(ms(max_age)) < clocks.wall_ms;
+        let pusher = Some(link).filter(|link| !way.is_fetched && !self.is_shunned(now, *link));
+        let Some(log) = self.logs.get_or_add(id) else {
+            return;
+        };
+        log.author = Some(message.origin);
+        if let Some(outlet) = log
+            .named_by
+            .take()
+            .and_then(|link| self.outlets.get_mut(&link))
+        {
+            outlet.hearsay = outlet.hearsay.saturating_sub(1);
+        }
+        if message.sequence > log.top() {
+            log.follow(message, way.cost, pusher);
+        }
+        // Once we have settled, a neighbour cannot hide a message by claiming that it is old.
+        let is_settled = self.first_link.is_some_and(|at| now >= at + SETTLING_TIME);
+        let signed_ms = Some(message.time_ms).filter(|_| is_settled && !way.is_fetched);
+        if way.born_ms.max(signed_ms.unwrap_or(0)) >= start.wanted_ms {
+            log.wanted_from = Some(log.wanted_from.unwrap_or(u64::MAX).min(message.sequence));
+        }
+        let is_wanted = log.wanted_from.is_some_and(|first| first <= message.sequence)
+            && message.origin != neighbors.me()
+            // Several members may bridge the same message.
+            && !(message.kind == Kind::Bridged && self.seen.contains(&message.id));
+        if way.is_fetched {
+            log.stuck_since = None;
+        }
+        self.store(clocks, id, message, way);
+        if way.is_fetched {
+            if let Some(outlet) = self.outlets.get_mut(&link) {
+                outlet.served_at = now;
+            }
+            if is_wanted && (is_missed || now < self.relinks_until) {
+                self.inbox.merge(now, now, Some(id));
+            } else if is_wanted {
+                self.expect_losses(now);
+            }
+        }
+        // Most neighbours have a message that we have missed, and the others see our position.
+        if !is_missed && (is_wanted || !way.is_fetched) {
+            self.traffic.note(now);
+            self.push(now, neighbors, message, way, Some(link), must_flood);
+        }
+        if is_wanted {
+            self.receive(clocks, neighbors, id, arrival);
+        }
+        self.on_progress(clocks, id);
+        self.review(clocks, neighbors, id);
+    }
+
+    /// Keeps a message in its log.
+    pub(super) fn store(&mut self, clocks: Now, id: LogId, message: &Arc<Signed>, way: Way) {
+        let wanted_ms = self.logs.start(clocks).wanted_ms;
+        if message.kind == Kind::Bridged {
+            self.seen.insert(clocks.mono, message.id, ());
+        }
+        self.logs.add_bytes(weight(message));
+        let Some(log) = self.logs.get_mut(id) else {
+            return;
+        };
+        let entry = Entry {
+            message: Arc::clone(message),
+            way,
+            is_shown: false,
+        };
+        let had = log.have;
+        log.insert(clocks.mono, entry);
+        log.advance(wanted_ms);
+        if log.have > had {
+            log.stuck_since = None;
+        }
+    }
+
+    /// Starts a message on its way to the application.
+    fn receive(&mut self, clocks: Now, neighbors: &Neighbors, id: LogId, arrival: &Arrival) {
+        let delivery = Delivery {
+            message: Arc::clone(&arrival.message),
+            hops: arrival.way.hops,
+            born_ms: arrival.way.born_ms,
+            data: None,
+        };
+        if arrival.message.is_manifest() {
+            self.large.start(clocks.mono, arrival, &mut self.out);
+            let others = neighbors.others(Some(arrival.link));
+            self.large
+                .add_readers(clocks.mono, &arrival.message, neighbors, others);
+        }
+        if !id.is_latest() {
+            self.inbox.add(id, delivery);
+        } else if !arrival.message.is_manifest() {
+            self.deliver_latest(clocks.mono, id, delivery);
+        }
+    }
+
+    fn deliver_latest(&mut self, now: Mono, id: LogId, delivery: Delivery) {
+        if (self.logs.get_mut(id)).is_some_and(|log| log.show_latest(&delivery.message)) {
+            self.inbox.deliver(now, id, delivery, &mut self.out);
+        }
+    }
+
+    /// Delivers what a change of this log allows, and tells the neighbours our position.
+    pub(super) fn on_progress(&mut self, clocks: Now, id: LogId) {
+        let wanted_ms = self.logs.start(clocks).wanted_ms;
+        if let Some(log) = self.logs.get_mut(id) {
+            log.advance(wanted_ms);
+            self.inbox.release(clocks.mono, id, log, &mut self.out);
+            if log.have > 0 {
+                self.mark_stale(clocks.mono, id, |_| true);
+            }
+        }
+    }
+
+    /// Handles a received piece. If that completes a message, the message takes its turn.
+    pub(super) fn on_chunk(&mut self, clocks: Now, neighbors: &Neighbors, chunk: Chunk) {
+        let taken = self
+            .large
+            .on_chunk(clocks.mono, neighbors, chunk, &mut self.out);
+        add(&mut self.counters.forwarded, taken.forwarded);
+        add(&mut self.counters.duplicates, u64::from(taken.duplicate));
+        add(&mut self.counters.rejected, u64::from(taken.rejected));
+        let Some((id, whole)) = taken
+            .whole
+            .and_then(|whole| Some((whole.message.log?, whole)))
+        else {
+            return;
+        };
+        if id.is_latest() {
+            self.deliver_latest(clocks.mono, id, whole);
+        } else if self.inbox.take(id, &whole.message).is_some() {
+            self.inbox.add(id, whole);
+            self.release(clocks.mono, id);
+        }
+        self.large.start_queued(clocks.mono, &mut self.out);
+    }
+
+    fn release(&mut self, now: Mono, id: LogId) {
+        if let Some(log) = self.logs.get(id) {
+            self.inbox.release(now, id, log, &mut self.out);
+        }
+    }
+
+    /// Lets the later messages of its lane pass a message that cannot be delivered.
+    pub(super) fn skip(&mut self, now: Mono, message: &Signed) {
+        if let Some(id) = message.log
+            && self.inbox.take(id, message).is_some()
+        {
+            self.out.push(Output::Missed(Some(message.origin), 1));
+            self.release(now, id);
+        }
     }
 
     /// Counts a refused message, and penalizes the neighbour if it is at fault.
@@ -224,95 +289,65 @@ impl Broadcast {
         refusal: Refusal,
     ) {
         let link = message.link;
-        if refusal == Refusal::NoRoom && self.large.add_queued_source(link, &message.id) {
-            return;
-        }
-        // A newcomer may pull a neighbour's whole cache, whose oldest messages can expire in
-        // flight.
-        let has_just_expired = refusal == Refusal::OtherTime
-            && self.was_asked_for(message)
-            && message.time_ms < now.wall_ms
-            && is_timely(now.wall_ms, message, MAX_QUEUE_TIME_MS);
-        add(&mut self.counters.rejected, u64::from(!has_just_expired));
-        if refusal == Refusal::Repeated
-            && message.kind != Kind::Bridged
-            && self.was_asked_for(message)
-        {
-            // The author signed two messages with one sequence number, and we have the other one.
-            // Remember this id so that we do not pull it again. Its signature is unverified, so it
-            // must not evict other ids.
-            if !self.seen.is_full() {
-                self.seen.insert(now.mono, message.id, ());
-            }
-            self.missing.remove(&message.id);
+        if refusal == Refusal::Duplicate {
+            add(&mut self.counters.duplicates, 1);
+            return self
+                .large
+                .add_source(now.mono, link, message.id, &mut self.out);
         }
         let context = self.context(now.mono, neighbors, message);
+        if let Some(id) = message.log.filter(|_| context.asked) {
+            return self.on_refused_answer(now, neighbors, id, message, refusal);
+        }
+        add(&mut self.counters.rejected, 1);
         if refusal == Refusal::Stranger {
             self.authors.remember_refused(message, context);
         }
-        if refusal == Refusal::Stranger
-            && message.pushed == Pushed::Tree
-            && self.traffic.is_busy(now.mono)
-        {
-            // We accept more new authors if several neighbours send us their messages.
-            self.graft_all(now.mono, neighbors);
-        }
-        let their_time = || neighbors.wall_ms_at(now, link);
-        let penalty = match refusal {
-            // We requested the message, and resynchronising may well exceed the author's rate.
-            _ if self.was_asked_for(message) => None,
+        let their_time = neighbors.wall_ms_at(now, link);
+        let is_at_fault = match refusal {
             // Only the author is to blame. A neighbour that forwards its messages may have received
             // them at a legal rate.
-            Refusal::OverRate => {
-                (neighbors.up_peer(link) == Some(message.origin)).then_some(Penalty::OverRate)
-            }
+            Refusal::OverRate => neighbors.up_peer(link) == Some(message.origin),
             // The timestamp is acceptable by the neighbour's clock, so it was right to forward the
             // message.
             Refusal::OtherTime
-                if their_time().is_some_and(|time| is_timely(time, message, MAX_QUEUE_TIME_MS)) =>
+                if their_time.is_some_and(|time| is_timely(time, message, MAX_QUEUE_TIME_MS)) =>
             {
-                None
+                false
             }
-            // The author may have used a sequence number twice. Each neighbour forwards whichever
-            // message it got first.
-            Refusal::Repeated => None,
-            Refusal::OtherTime | Refusal::Stranger | Refusal::NoRoom => {
-                let neighbors = neighbors.up_links().count();
-                self.authors
-                    .charge(now.mono, message, context, neighbors)
-                    .then_some(Penalty::OverRate)
-            }
+            _ => (self.authors).charge(now.mono, message, context, neighbors.up_links().count()),
         };
-        let penalize = |penalty| Output::Penalize(link, penalty);
-        self.out.extend(penalty.map(penalize));
+        self.out
+            .extend(is_at_fault.then_some(Output::Penalize(link, Penalty::OverRate)));
     }
 
-    /// Completes a comparison of digests: pulls the messages that only the neighbour has, and
-    /// announces those that only we have.
-    pub(super) fn reconcile(
+    /// Handles a refused message that we have asked for. If its timestamp is the reason, it is as
+    /// good as gone from this neighbour. Otherwise we ask again later.
+    fn on_refused_answer(
         &mut self,
-        now: Mono,
+        now: Now,
         neighbors: &Neighbors,
-        link: LinkId,
-        ours: &[MessageId],
-        theirs: Vec<MessageId>,
+        id: LogId,
+        message: &Headline,
+        refusal: Refusal,
     ) {
-        let extra = ours.iter().filter(|id| !theirs.contains(id)).copied();
-        let extra: Vec<MessageId> = extra.collect();
-        for ids in extra.chunks(MAX_MESSAGES) {
-            let ids = ids.to_vec();
-            self.out.push(send(link, IHave { ids, pull: true }));
-        }
-        let unknown = self.filter_unknown(link, theirs);
-        let up = neighbors.get(link).and_then(|link| link.up_since());
-        // During a surge of new authors we may have refused these messages ourselves, so the
-        // neighbours are not suspected.
-        if unknown.len() >= DEPRIVED_THRESHOLD
-            && up.is_some_and(|up| now >= up + digests::DIGEST_INTERVAL)
-            && !self.authors.has_surge(now)
+        let Some(log) = self.logs.get_mut(id) else {
+            return;
+        };
+        if refusal == Refusal::OtherTime
+            && let Some(remote) = log.remotes.get_mut(&message.link)
         {
-            self.out.push(Output::Deprived);
+            remote.dropped = remote.dropped.max(message.sequence);
+            let born_ms = our_time(now, neighbors, message.link, message.way.born_ms);
+            log.born_ms = log.born_ms.max(born_ms);
         }
-        self.note_missing(now, neighbors, link, unknown, false);
+        let is_end = |fetch: super::log::Fetch| {
+            fetch.link == message.link
+                && (refusal != Refusal::OtherTime || message.sequence >= fetch.through)
+        };
+        if log.fetch.is_some_and(is_end) {
+            self.settle_fetch(now.mono, neighbors, id, false);
+        }
+        self.review(now, neighbors, id);
     }
 }

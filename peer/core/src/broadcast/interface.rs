@@ -1,34 +1,23 @@
 //! The inputs, outputs and counters of [`Broadcast`](super::Broadcast).
-//!
-//! The parent module defines the terms. In short, a broadcast is *pushed* to some neighbours, and
-//! is *announced* by its id to the rest, which can *pull* it. A large broadcast is sent as a signed
-//! *manifest*, and its *pieces* are fetched afterwards. A *beacon* is a broadcast that checks
-//! whether the mesh is connected, and a *lookup* is one that searches for a member. A *digest* sums
-//! up a member's cache of broadcasts, so that two neighbours can find what either has missed.
 
 use std::sync::Arc;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{
-    Chunk, ChunkRequest, Clock, Digest, Frame, IHave, Missed, Prefix, Pull, Pushed, Summary, Tree,
-};
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{Chunk, ChunkRequest, Frame, Positions, Tree, Want, Way};
 use easypeers_proto::{MessageId, PeerId};
 
-use super::Passing;
+use super::Delivery;
 use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::Penalty;
 
 /// A broadcast received from a neighbour.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Arrival {
     /// The link on which it arrived.
     pub link: LinkId,
-    /// The number of links that it crossed before this one.
-    pub hops: u8,
-    /// Why the neighbour sent it.
-    pub pushed: Pushed,
-    /// Members that have already been sent a copy.
-    pub has: Vec<Prefix>,
+    /// How it has come.
+    pub way: Way,
     /// The message, whose signature has been verified.
     pub message: Arc<Signed>,
 }
@@ -39,10 +28,10 @@ pub struct Arrival {
 pub struct Headline {
     /// The link on which it arrived.
     pub link: LinkId,
-    /// The number of links that it crossed before this one, according to the neighbour.
-    pub hops: u8,
-    /// Why the neighbour sent it.
-    pub pushed: Pushed,
+    /// How it has come, according to the neighbour.
+    pub way: Way,
+    /// The log that it belongs to, unless it is a beacon or a lookup.
+    pub log: Option<LogId>,
     /// The kind of the message.
     pub kind: Kind,
     /// The id of the message.
@@ -52,7 +41,7 @@ pub struct Headline {
     /// When the author started, in milliseconds since 1970. Its sequence numbers begin again with
     /// each epoch.
     pub epoch: u64,
-    /// The sequence number among the author's messages of this epoch.
+    /// The number of the message in its log.
     pub sequence: u64,
     /// When the author sent the message, in milliseconds since 1970.
     pub time_ms: u64,
@@ -61,11 +50,11 @@ pub struct Headline {
 impl Headline {
     /// Extracts the header of a message that arrived on this link.
     #[must_use]
-    pub fn new(link: LinkId, hops: u8, pushed: Pushed, message: &Signed) -> Self {
+    pub fn new(link: LinkId, way: Way, message: &Signed) -> Self {
         Self {
             link,
-            hops,
-            pushed,
+            way,
+            log: message.log,
             kind: message.kind,
             id: message.id,
             origin: message.origin,
@@ -82,39 +71,31 @@ pub enum Refusal {
     /// The message's timestamp is too far from our clock. Either it is a replay, or a clock is
     /// wrong.
     OtherTime,
-    /// The message's sequence number has been seen before, or is too old to tell.
-    Repeated,
+    /// We have had the message, or another one with its number, or do not need it any more.
+    Duplicate,
     /// The author exceeds the rate limit.
     OverRate,
     /// The author is new to us, and the rate limit for new authors is reached.
     Stranger,
-    /// The message is large, and other large messages use up the memory budget. An invalid manifest
-    /// is reported this way too.
-    NoRoom,
 }
 
-/// Why our broadcast was not published.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Unsent {
-    /// No link came up before the timeout.
-    NoLink,
-    /// The queue of messages that wait for our rate limit is full.
-    TooFast,
+/// How far the application has got in an earlier stay in the room, so that it does not get the same
+/// messages again.
+#[derive(Debug, Clone, Default)]
+pub struct Delivered {
+    /// The last number of each log.
+    pub logs: Vec<(LogId, u64)>,
+    /// Since when the application has had all messages, in milliseconds since 1970.
+    pub since_ms: u64,
+    /// The application also wants what was sent between the two stays.
+    pub continues: bool,
 }
 
 /// An event for [`Broadcast::handle`](super::Broadcast::handle).
 #[derive(Debug)]
 pub enum Input {
-    /// A broadcast that is not [known](super::Broadcast::knows) has arrived, and its signature is
-    /// valid.
+    /// A broadcast has arrived, and its signature is valid.
     Gossip(Arrival),
-    /// Another copy of a known broadcast has arrived.
-    Duplicate {
-        /// The link.
-        link: LinkId,
-        /// The broadcast.
-        id: MessageId,
-    },
     /// A broadcast has arrived and was [refused](super::Broadcast::refusal).
     Refused(Headline, Refusal),
     /// A piece of a large broadcast has arrived, and matches the hash in its manifest.
@@ -127,58 +108,36 @@ pub enum Input {
         chunks: Vec<Arc<[u8]>>,
     },
     /// Forward this beacon, which came from [`Output::Beacon`].
-    PassOn(Box<Passing>),
-    /// A neighbour has these broadcasts.
-    IHave(LinkId, IHave),
-    /// A neighbour wants broadcasts to be pushed to it.
-    Graft(LinkId),
-    /// A neighbour wants broadcasts to be announced only.
-    Prune(LinkId),
-    /// A neighbour starts a comparison of our caches, or answers ours.
-    Digest(LinkId, Digest),
-    /// A neighbour names its place in the tree.
-    Tree(LinkId, Tree),
-    /// A neighbour has broadcasts, or asks for them.
-    Summary(LinkId, Summary),
-    /// A neighbour asks which broadcasts we have from a gap.
-    Missed(LinkId, Missed),
-    /// A neighbour reports the time on an author's clock.
-    Clock(Clock),
-    /// A neighbour asks for broadcasts.
-    Pull(LinkId, Pull),
+    PassOn(Arrival),
+    /// A neighbour says how far it has got in some logs.
+    Positions(LinkId, Positions),
+    /// A neighbour asks for a part of a log.
+    Want(LinkId, Want),
     /// A neighbour requests pieces. An empty request says that it has the complete message.
     ChunkRequest(LinkId, ChunkRequest),
-    /// A neighbour answers a PING with this token, which confirms that it has received the
-    /// broadcasts that we sent before that PING.
+    /// A neighbour does not have the large message whose pieces we have requested.
+    NoChunks(LinkId, MessageId),
+    /// A neighbour names its place in the tree.
+    Tree(LinkId, Tree),
+    /// A neighbour answers a PING with this token.
     Answered(LinkId, u64),
-    /// A link is up, and may become part of the spanning tree along which broadcasts are pushed.
+    /// A link is up.
     LinkUp(LinkId),
-    /// A link to a member is up, and our neighbours have been told our new number of links. Start
-    /// comparing digests along it.
-    Compare(LinkId),
     /// A link is about to be lost.
     LinkLeaving {
         /// The link.
         link: LinkId,
-        /// The link that takes its place.
-        heir: Option<LinkId>,
+        /// Another link takes its place.
+        is_replaced: bool,
     },
-    /// A link has taken the place of another one.
-    Replaced {
-        /// The link that will be closed.
-        old: LinkId,
-        /// The link that replaces it.
-        new: LinkId,
-    },
-    /// A link has closed or its send queue was dropped, so our unconfirmed broadcasts on it count
-    /// as lost.
-    CopiesLost(LinkId),
-    /// Send our queued broadcasts, as far as the limits allow.
-    Flush,
-    /// Run the timers that are due, except those of large messages.
+    /// A link is no longer in the table of neighbours.
+    LinkGone(LinkId),
+    /// This peer runs again after a pause, so missed messages may be waiting on its links.
+    Woke,
+    /// This peer leaves. It confirms what it has, and delivers what waits behind gaps.
+    Leave,
+    /// Run the timers that are due.
     Timeout,
-    /// Run the timers of large messages that are due.
-    LargeTimeout,
 }
 
 /// An action or a notification from [`Broadcast::take_outputs`](super::Broadcast::take_outputs).
@@ -197,58 +156,29 @@ pub enum Output {
     SendGossip {
         /// The links.
         links: Vec<LinkId>,
-        /// The number of links that it has crossed.
-        hops: u8,
-        /// Why the broadcast is sent.
-        pushed: Pushed,
-        /// Members that have already been sent a copy.
-        has: Vec<Prefix>,
+        /// How it has come to us.
+        way: Way,
         /// The message.
         message: Arc<Signed>,
         /// The broadcast's priority in the send queue.
         class: Class,
     },
     /// A broadcast for the application.
-    Deliver {
-        /// The message.
-        message: Arc<Signed>,
-        /// The number of links that it crossed.
-        hops: u8,
-    },
-    /// A complete large broadcast for the application.
-    DeliverLarge {
-        /// The manifest of the broadcast.
-        message: Arc<Signed>,
-        /// The number of links that the manifest crossed.
-        hops: u8,
-        /// The content.
-        data: Vec<u8>,
-    },
-    /// Our broadcast has been sent.
+    Deliver(Delivery),
+    /// At least this many broadcasts for the application are lost. Their author is named if we know
+    /// it.
+    Missed(Option<PeerId>, u64),
+    /// Our broadcast has been sent, or is kept for members that are away.
     Published(Arc<Signed>),
-    /// Our broadcast was dropped without being sent.
-    NotPublished {
-        /// The message.
-        id: MessageId,
-        /// The reason.
-        why: Unsent,
-    },
     /// A beacon has arrived. Answer with [`Input::PassOn`] to forward it.
-    Beacon(Box<Passing>),
+    Beacon(Arrival),
     /// A signed lookup has arrived.
     Lookup(Arc<Signed>),
     /// A message has revealed its author's keys, and a link that leads towards the author.
-    AuthorSeen {
-        /// The message that has revealed the keys.
-        message: Arc<Signed>,
-        /// The link.
-        link: LinkId,
-        /// The number of links that the message crossed.
-        hops: u8,
-    },
+    AuthorSeen(Arrival),
     /// This neighbour broke a rule.
     Penalize(LinkId, Penalty),
-    /// Our neighbours failed to forward several messages, so we should look for another neighbour.
+    /// All neighbours have failed to send messages that they had, so we should look for another.
     Deprived,
 }
 

@@ -1,186 +1,101 @@
 //! Delivers each broadcast to every member of the room, although a member is linked to only a few
-//! others.
+//! others. docs/internals/broadcast.md explains the design.
 //!
-//! Members forward each other's messages. Forwarding along every link is fast and survives crashes,
-//! but every member gets several copies. Forwarding along a spanning tree costs one copy, but one
-//! crash cuts off a whole branch. So a room uses every link while it has little traffic, and
-//! otherwise uses a tree and repairs the losses through the remaining links.
+//! Each author numbers its broadcasts without gaps, in a *log*. Members push new messages along the
+//! author's paths, and tell their neighbours how far they have got. A member therefore always knows
+//! what it lacks and who has it, whether it has lost one packet or has been away for minutes.
 //!
 //! # Terms
 //!
-//! - The *author* of a message is the member that signed it.
-//! - To *push* a message is to send it unrequested. To *flood* it is to push it to all neighbours.
-//! - An *eager* link belongs to the tree (`crate::tree`) or was added to it with GRAFT, which PRUNE
-//!   undoes. Messages are pushed along eager links.
-//! - Every other link is *lazy*. Unless a message is flooded, a lazy link only *announces* it, by
-//!   its id (IHAVE) or by the first four bytes of its id (SUMMARY). A neighbour that lacks the
-//!   message can then *pull* it.
-//! - A pushed message carries the list `has`, which names members that have already been sent a
-//!   copy.
-//! - A *large* message does not fit into a frame. Its *manifest* is broadcast, and its *pieces* are
-//!   fetched. [`Signed::is_large`] tests a much lower limit, above which a message is too costly to
-//!   flood.
-//! - A *beacon* is a rare broadcast with which the topology checks that the mesh is connected. A
-//!   *lookup* is a broadcast with which routing finds a member. Neither goes to the application.
-//! - A *digest* sums up the messages in a member's cache. Neighbours compare digests to find what
-//!   they have missed.
-//! - A *stranger* is an author from which we have not accepted a message recently.
+//! - A member's *position* in a log says which of its messages the member has.
+//! - To *push* a message is to send it unrequested, and to *flood* it is to push it to all
+//!   neighbours. To *fetch* it is to ask for it with WANT.
+//! - A *large* message does not fit into a frame. Its *manifest* is in the log, and its *pieces*
+//!   are requested separately.
+//! - A *beacon* checks that the mesh is connected, and a *lookup* finds a member. Both are flooded,
+//!   belong to no log, and do not go to the application.
+//! - A *bridged* message is one that a member has republished for a peer of Easypeers 1.
 //!
 //! # Example: a message gets around a crashed member
 //!
 //! ```text
-//! A ===== B (crashed)        A
-//! ‖       ‖                  ‖                    ===  eager link
-//! C - - - D ===== E          C ===== D ===== E    - -  lazy link
-//!      before                  after step 4
+//! A ====> B (crashed)        A
+//! ‖       ‖                  ‖                    ==>  the path of A's log
+//! v       v                  v                    - -  a link that carries only positions
+//! C - - - D ====> E          C ====> D ====> E
+//!      before                  after step 3
 //! ```
 //!
-//! 1. A pushes a message to B and C. Nobody has noticed B's crash yet, so D and E get nothing.
-//! 2. C announces the message to D.
-//! 3. D waits for as long as the tree should need. Then it pulls the message from C, and pushes it
-//!    to E.
-//! 4. D sends GRAFT, so C pushes the next messages at once. Under heavy load, D waits for a second
-//!    loss first.
-//! 5. When B's links time out, the tree is rebuilt without B. The graft expires later, and D sends
-//!    PRUNE.
-//!
-//! If the announcement is lost too, D finds the loss when A's next message refers to the missing
-//! one (`order`), or when it compares its cache with a neighbour's (`digests`).
+//! 1. A pushes message 7 to B and C. Nobody has noticed B's crash yet, so D and E get nothing.
+//! 2. C tells D that it has got to 7.
+//! 3. D waits for a moment, sends WANT to C, and asks C to push A's next messages too.
+//! 4. D gets message 7, and pushes it to E.
 //!
 //! # Files
 //!
-//! - Receiving: `incoming` accepts or refuses a message, within the rate limits of `authors` and
-//!   `strangers`. `order` and `delivery` give it to the application.
-//! - Sending: `outgoing` chooses the links, by the load that `traffic` measures. `announcements`
-//!   batches the ids.
-//! - Recovering: `repair` pulls and grafts, `missing` tracks what to pull, and `cache` stores what
-//!   others may pull.
-//! - Our own messages: `publisher` queues them. `handover` and `confirming` make sure that a
-//!   neighbour has received them.
+//! - `log` and `logs` keep the messages.
+//! - `incoming` accepts a message, within the rate limits of `authors` and `strangers`, and `inbox`
+//!   gives it to the application in order.
+//! - `paths` chooses where it is pushed, by the load that `traffic` measures.
+//! - `positions` and `fetch` find and repair losses.
+//! - `publisher`, `outgoing` and `handover` send our own messages and see them confirmed.
 //! - `large` transfers pieces.
-//!
-//! # Invariants
-//!
-//! - A message is delivered to the application at most once.
-//! - A message is never pushed to its sender, its author, a neighbour that announced it, or a
-//!   member in `has`.
 
-mod announcements;
 mod authors;
-mod cache;
-mod confirming;
-mod delivery;
-mod digests;
+mod fetch;
 mod handover;
+mod inbox;
 mod incoming;
 mod interface;
 mod large;
-mod missing;
-mod order;
+mod log;
+mod logs;
 mod outgoing;
+mod paths;
+mod positions;
 pub(crate) mod publisher;
-mod repair;
 mod strangers;
-#[cfg(test)]
-mod tests;
 mod traffic;
 
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::MessageId;
-use easypeers_proto::wire::frame::{ChunkRequest, Digest, Frame, Prefix, Pull};
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{ChunkRequest, Frame};
 
 use crate::count::add;
 use crate::expiring_map::ExpiringMap;
-use crate::message::{Class, LinkId, Signed, prefix_of};
-use crate::neighbors::{Neighbors, Penalty};
-use crate::rate::Rate;
+use crate::map::Map;
+use crate::message::{Class, LinkId, Signed};
+use crate::neighbors::Neighbors;
+use crate::rate::{Rate, TokenBucket};
 use crate::time::{Mono, Now};
-use crate::tree::{Grafts, Tree};
-use announcements::Announcements;
-use authors::Authors;
-use cache::Cache;
-use confirming::witness;
-use digests::{DigestAction, Digests};
+use crate::tree::Tree;
+use authors::{AUTHOR_TTL, Authors};
 use handover::Handover;
+use inbox::Inbox;
 use large::LargeMessages;
-use missing::Missing;
-use order::Order;
+use logs::Logs;
+use outgoing::{ASK_RATE, GOODBYE_TOKEN, witness};
+use positions::Outlet;
 use publisher::Publisher;
 use traffic::Traffic;
 
-pub use interface::{Arrival, Counters, Headline, Input, Output, Refusal, Unsent};
-pub use order::Delivered;
+pub use inbox::Delivery;
+pub use interface::{Arrival, Counters, Delivered, Headline, Input, Output, Refusal};
+pub(crate) use logs::KEPT_FOR;
 
-/// How long members keep a broadcast for those that have missed it.
-pub(crate) const KEPT_FOR: Duration = cache::MAX_AGE;
-
-/// The most ids that we remember to detect duplicates cheaply: ten minutes at 100 messages a
-/// second. Beyond that, `authors` still detects duplicates by their sequence numbers.
+/// The most ids of beacons, lookups and bridged messages that are remembered.
 const MAX_SEEN_IDS: u32 = 65_536;
 
-/// How long an id is remembered. This is twice [`MAX_CLOCK_SKEW_MS`], so the message is too old to
-/// accept afterwards.
-const SEEN_ID_TTL: Duration = Duration::from_secs(600);
+/// After we get a link while we have no other, our further links take about this long.
+const RELINK_TIME: Duration = Duration::from_secs(3);
 
-/// How many ids can be looked up by their four-byte prefixes, and for how long. A SUMMARY covers
-/// only the last few seconds.
-const MAX_PREFIXES: u32 = 16_384;
-const PREFIX_TTL: Duration = Duration::from_secs(30);
-
-/// How far a message's timestamp may differ from our clock.
-const MAX_CLOCK_SKEW_MS: u64 = 5 * 60 * 1000;
-
-/// How long a message may have waited in a neighbour's send queue.
-const MAX_QUEUE_TIME_MS: u64 = 60 * 1000;
-
-/// How long our own large message waits for memory before other members' messages are evicted for
-/// it.
-const FORCED_EVICTION_DELAY: Duration = Duration::from_secs(30);
-
-/// The most members in `has`. With six links each, this covers the receivers of the last two hops.
-const MAX_HAS_LEN: usize = 32;
-
-/// If a digest reveals this many messages that no neighbour forwarded to us, we look for another
-/// neighbour. Losing one or two is normal when links break.
-const DEPRIVED_THRESHOLD: usize = 3;
-
-/// A newly accepted broadcast that we have yet to forward.
-#[derive(Debug)]
-pub struct Passing {
-    source: Source,
-    hops: u8,
-    has: Vec<Prefix>,
-    message: Arc<Signed>,
-}
-
-impl Passing {
-    /// The message.
-    #[must_use]
-    pub const fn message(&self) -> &Arc<Signed> {
-        &self.message
-    }
-}
-
-/// Where a message came from.
-#[derive(Debug)]
-struct Source {
-    link: LinkId,
-    /// The neighbours that announced the message before it arrived.
-    announced: Vec<LinkId>,
-    /// We pulled the message to resynchronise, and not because it was overdue from the tree.
-    is_resync: bool,
-    /// This is the first message that we have seen from its author.
-    is_first: bool,
-}
-
-impl Source {
-    /// Whether the neighbour on this link has sent or announced the message to us.
-    fn knows(&self, link: LinkId) -> bool {
-        self.link == link || self.announced.contains(&link)
-    }
-}
+/// After a pause of this peer, reading what has arrived on its links takes about this long.
+const WAKING_TIME: Duration = Duration::from_millis(250);
 
 /// Builds the output that sends a control frame along one link.
 fn send(link: LinkId, frame: impl Into<Frame>) -> Output {
@@ -191,31 +106,56 @@ fn send(link: LinkId, frame: impl Into<Frame>) -> Output {
     }
 }
 
+/// The priority of a broadcast in a link's send queue.
+const fn class(forwarded: bool, large: bool) -> Class {
+    match (forwarded, large) {
+        (true, true) => Class::ForwardedBulk,
+        (true, false) => Class::Forwarded,
+        (false, true) => Class::OwnBulk,
+        (false, false) => Class::Own,
+    }
+}
+
+/// Converts a past time on a neighbour's clock to our clock.
+fn our_time(now: Now, neighbors: &Neighbors, link: LinkId, their_ms: u64) -> u64 {
+    let their_now_ms = neighbors.wall_ms_at(now, link).unwrap_or(now.wall_ms);
+    now.wall_ms
+        .saturating_sub(their_now_ms.saturating_sub(their_ms))
+}
+
 /// One member's state of the broadcast protocol.
 #[derive(Debug)]
 pub struct Broadcast {
-    /// The ids of the messages that we have accepted or published.
+    logs: Logs,
+    /// The timers of the logs. One counts only if its log names the same time.
+    timers: BinaryHeap<Reverse<(Mono, LogId)>>,
+    outlets: Map<LinkId, Outlet>,
+    /// When the last link that waits for our positions gets them.
+    last_turn: Mono,
+    /// The ids of the beacons, lookups and bridged messages that we have accepted or published.
     seen: ExpiringMap<MessageId, ()>,
-    /// The most recent of those ids, by the four-byte prefix that a SUMMARY uses.
-    ids_by_prefix: ExpiringMap<Prefix, MessageId>,
     authors: Authors,
-    cache: Cache,
+    inbox: Inbox,
     publisher: Publisher,
     traffic: Traffic,
-    tree: Tree,
-    grafts: Grafts,
-    announcements: Announcements,
-    missing: Missing,
-    order: Order,
-    digests: Digests,
+    pub(crate) tree: Tree,
     large: LargeMessages,
     pub(crate) handover: Handover,
+    asks: TokenBucket,
+    first_link: Option<Mono>,
+    /// Until this time we are finding links after we had none, and fetch without waiting.
+    relinks_until: Mono,
+    /// Until this time we expect more losses.
+    repairs_until: Mono,
+    /// When our last outage began or was noticed, in milliseconds since 1970.
+    pub(crate) outage_ms: u64,
+    /// A member has recently vanished without a goodbye, and may return for our broadcasts.
+    pub(crate) expects_return: bool,
+    /// We have said goodbye, and these links have not confirmed that yet.
+    is_leaving: bool,
+    pub(crate) unanswered: Vec<LinkId>,
     counters: Counters,
     out: Vec<Output>,
-    /// When we last published a message other than a beacon.
-    last_published: Option<Mono>,
-    /// The last message that we forwarded, if it came from our parent in the tree.
-    from_parent: Option<MessageId>,
 }
 
 impl Broadcast {
@@ -228,260 +168,351 @@ impl Broadcast {
     #[must_use]
     pub fn new(started_ms: u64, rate: Rate, history: Duration) -> Self {
         Self {
-            seen: ExpiringMap::new(MAX_SEEN_IDS, SEEN_ID_TTL),
-            ids_by_prefix: ExpiringMap::new(MAX_PREFIXES, PREFIX_TTL),
+            logs: Logs::new(started_ms, history),
+            timers: BinaryHeap::new(),
+            outlets: Map::default(),
+            last_turn: Mono::ZERO,
+            seen: ExpiringMap::new(MAX_SEEN_IDS, AUTHOR_TTL),
             authors: Authors::new(Rate::new(rate.per_second * 2.0, rate.burst * 2.0)),
-            cache: Cache::new(),
+            inbox: Inbox::default(),
             publisher: Publisher::new(rate),
             traffic: Traffic::default(),
             tree: Tree::new(),
-            grafts: Grafts::default(),
-            announcements: Announcements::default(),
-            missing: Missing::default(),
-            order: Order::new(started_ms, history),
-            digests: Digests::new(started_ms, history),
             large: LargeMessages::default(),
-            handover: Handover::new(),
+            handover: Handover::default(),
+            asks: TokenBucket::full(Mono::ZERO, ASK_RATE),
+            first_link: None,
+            relinks_until: Mono::ZERO,
+            repairs_until: Mono::ZERO,
+            outage_ms: 0,
+            expects_return: false,
+            is_leaving: false,
+            unanswered: Vec::new(),
             counters: Counters::default(),
             out: Vec::new(),
-            last_published: None,
-            from_parent: None,
         }
     }
 
     /// Handles an input. Call [`take_outputs`](Self::take_outputs) afterwards.
     pub fn handle(&mut self, clocks: Now, neighbors: &Neighbors, input: Input) {
         let now = clocks.mono;
+        let is_leaving = matches!(input, Input::Leave);
         match input {
             Input::Gossip(arrival) => self.on_gossip(clocks, neighbors, arrival),
-            Input::Duplicate { link, id } => self.on_duplicate(now, neighbors, link, id),
             Input::Refused(headline, refusal) => {
-                self.on_refused(clocks, neighbors, &headline, refusal);
+                self.on_refused(clocks, neighbors, &headline, refusal)
             }
             Input::Chunk(chunk) => self.on_chunk(clocks, neighbors, chunk),
-            Input::Publish { message, chunks } => {
-                self.publish(clocks, neighbors, message, chunks);
+            Input::Publish { message, chunks } => self.publish(clocks, neighbors, message, chunks),
+            Input::PassOn(Arrival { link, way, message }) => {
+                self.push(now, neighbors, &message, way, Some(link), false);
             }
-            Input::PassOn(passing) => self.pass_on(now, neighbors, *passing),
-            Input::IHave(link, have) => self.on_i_have(now, neighbors, link, have),
-            Input::Graft(link) => {
-                self.grafts.on_graft(link);
-                self.on_tree_change(now, neighbors, None);
+            Input::Positions(link, frame) => self.on_positions(clocks, neighbors, link, &frame),
+            Input::Want(link, want) => self.on_want(clocks, link, &want),
+            Input::ChunkRequest(link, request) => {
+                self.on_chunk_request(clocks, neighbors, link, &request)
             }
-            Input::Prune(link) => self.grafts.on_prune(link),
+            Input::NoChunks(link, id) => self.large.on_refusal(now, link, &id),
             Input::Tree(link, place) => {
                 let has_lost = self.tree.on_place(clocks, neighbors, link, place);
-                self.on_tree_change(now, neighbors, has_lost.then_some(link));
-            }
-            Input::Summary(link, summary) => self.on_summary(clocks, neighbors, link, &summary),
-            Input::Missed(link, gap) => self.on_missed(link, &gap),
-            Input::Clock(clock) => self.order.on_clock(clocks, clock),
-            Input::Digest(link, digest) => self.on_digest(clocks, neighbors, link, digest),
-            Input::Pull(link, pull) => {
-                for id in distinct(&pull.ids) {
-                    self.resend(clocks, neighbors, link, id);
-                }
-            }
-            Input::ChunkRequest(link, request) => {
-                let served = self.large.on_request(now, link, &request, &mut self.out);
-                add(&mut self.counters.forwarded, served.forwarded);
-                add(&mut self.counters.rejected, served.rejected);
-                if request.indices.is_empty()
-                    && let Some(witness) = witness(clocks, neighbors, link)
-                {
-                    self.handover.on_complete(now, witness, &request.message);
-                }
-                if served.done {
-                    // The message may be evictable now, which would free memory for one that waits.
-                    self.flush(clocks, neighbors);
-                    self.fetch_queued(now, neighbors);
-                }
-                // Serving a piece is progress for a message whose confirmation we wait for: our
-                // own, or one that we hand over for an author that has left.
-                if served.ours
-                    || (served.forwarded > 0
-                        && self
-                            .handover
-                            .received()
-                            .any(|received| received.0 == request.message))
-                {
-                    self.handover.note_piece(now);
-                }
+                self.advance_tree(now, neighbors, has_lost);
             }
             Input::Answered(link, token) => {
-                self.on_round_trip(now, neighbors, link);
-                self.offer_backdated(clocks, neighbors, link);
-                // The PONG confirms the broadcasts that we sent before its PING. Messages that are
-                // still unconfirmed and have no copy in flight are offered to this neighbour or, if
-                // it is unreliable, preferably to another one.
-                if let Some(witness) = witness(clocks, neighbors, link) {
-                    self.handover.on_answer(now, witness, token);
-                    match self.handover.unreliable().contains(&witness.peer) {
-                        true => self.offer_to_next(now, neighbors, Some(link)),
-                        false => self.offer_stranded(now, link),
-                    }
+                self.unanswered
+                    .retain(|other| *other != link || token != GOODBYE_TOKEN);
+                if self.tree.on_round_trip(now, neighbors, link) {
+                    self.advance_tree(now, neighbors, false);
                 }
             }
-            Input::LinkUp(link) => {
-                self.add_link(now, neighbors, link);
-                if neighbors.mesh_links().all(|(other, _)| other == link) {
-                    self.on_only_link(now);
-                }
+            Input::LinkUp(link) => self.add_link(clocks, neighbors, link),
+            Input::LinkLeaving { link, is_replaced } => {
+                self.tree.remove_link(now, neighbors, link, is_replaced);
+                self.advance_tree(now, neighbors, false);
             }
-            Input::Compare(link) => {
-                self.digests.add_link(now, neighbors, link);
-                self.offer_stranded(now, link);
-            }
-            Input::LinkLeaving { link, heir } => self.leave_link(now, neighbors, link, heir),
-            Input::Replaced { old, new } => self.leave_link(now, neighbors, old, Some(new)),
-            Input::CopiesLost(link) => {
-                self.handover.forget_link(now, link);
-                self.offer_to_next(now, neighbors, Some(link));
-            }
-            Input::Flush => self.flush(clocks, neighbors),
-            Input::Timeout => {
-                self.flush(clocks, neighbors);
-                self.request_confirmation(clocks, neighbors);
-                self.ask_for_gaps(clocks, neighbors);
-                self.repair(now, neighbors);
-                let has_surge = self.authors.has_surge(now);
-                let load = (
-                    has_surge,
-                    self.traffic.is_busy(now),
-                    self.time_in_flight(now, neighbors),
-                );
-                let (cache, out) = (&mut self.cache, &mut self.out);
-                self.digests.on_timeout(clocks, neighbors, cache, load, out);
-            }
-            Input::LargeTimeout => {
-                self.large.on_timeout(now, neighbors, &mut self.out);
-                self.fetch_queued(now, neighbors);
+            Input::LinkGone(link) => self.forget_link(clocks, neighbors, link),
+            Input::Woke => self.inbox.merge(now, now + WAKING_TIME, None),
+            Input::Leave => self.tell_due(clocks, now + Duration::from_secs(60)),
+            Input::Timeout => self.on_timeout(clocks, neighbors),
+        }
+        self.tidy(clocks, is_leaving);
+        self.run_timers(clocks, neighbors, None);
+    }
+
+    fn on_timeout(&mut self, clocks: Now, neighbors: &Neighbors) {
+        let now = clocks.mono;
+        self.flush(clocks, neighbors);
+        if self.tree.deadline().is_some_and(|due| due <= now) {
+            self.advance_tree(now, neighbors, false);
+        }
+        if let Some(due) = self.positions_deadline().filter(|due| *due <= now) {
+            self.traffic.note_timer(now, due);
+        }
+        self.run_timers(clocks, neighbors, Some(now));
+        self.tell_due(clocks, now);
+        self.large.on_timeout(now, neighbors, &mut self.out);
+    }
+
+    /// Skips the large messages that were lost, and brings the logs and the inbox within their
+    /// limits. With `is_leaving`, the application gets everything that can still be delivered.
+    fn tidy(&mut self, clocks: Now, is_leaving: bool) {
+        let now = clocks.mono;
+        for message in self.large.take_lost() {
+            self.skip(now, &message);
+        }
+        while let Some(id) = self.logs.make_room(clocks)
+            && let Some(log) = self.logs.get_mut(id)
+        {
+            match log.behind_gap() {
+                Some(_) => self.give_up(clocks, id),
+                None => log.trim(|_, _| true),
             }
         }
-        // Stop offering a manifest whose pieces we can no longer serve.
-        for id in self.large.take_dropped() {
-            self.cache.remove(&id);
+        self.inbox
+            .end_merge(if is_leaving { Mono::MAX } else { now }, &mut self.out);
+        while let Some((id, first)) = self.inbox.obstacle(is_leaving) {
+            match self
+                .logs
+                .get(id)
+                .is_some_and(|log| !log.has_predecessor_of(&first) && log.behind_gap().is_some())
+            {
+                true => self.give_up(clocks, id),
+                false => self.skip(now, &first),
+            }
         }
     }
 
-    /// Pulls the manifests of queued large messages that now fit into memory.
-    fn fetch_queued(&mut self, now: Mono, neighbors: &Neighbors) {
-        while let Some((id, links)) = self.large.next_queued(now) {
-            for (at, link) in links.into_iter().enumerate() {
-                self.note_missing(now, neighbors, link, vec![id], at > 0);
-            }
+    fn on_chunk_request(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        link: LinkId,
+        request: &ChunkRequest,
+    ) {
+        let now = clocks.mono;
+        let served = self.large.on_request(now, link, request, &mut self.out);
+        add(&mut self.counters.forwarded, served.forwarded);
+        add(&mut self.counters.rejected, served.rejected);
+        if request.indices.is_empty()
+            && let Some(witness) = witness(clocks, neighbors, link)
+        {
+            self.handover
+                .on_witness(now, witness, &|message| message.id == request.message);
+        }
+        if served.done {
+            // The message may be evictable now, which would free memory for one that waits.
+            self.flush(clocks, neighbors);
+            self.large.start_queued(now, &mut self.out);
+        }
+        // Serving a piece is progress for a message whose confirmation we wait for: our own, or one
+        // that we hand over for an author that has left.
+        let is_handed_over = || {
+            self.handover
+                .received()
+                .any(|received| received.0 == request.message)
+        };
+        if served.ours || (served.forwarded > 0 && is_handed_over()) {
+            self.handover.note_piece(now);
         }
     }
 
-    /// Remembers an id, so that further copies and announcements of the message are recognised.
-    fn note_seen(&mut self, now: Mono, id: MessageId) {
-        self.seen.insert(now, id, ());
-        self.ids_by_prefix.insert(now, prefix_of(id.as_bytes()), id);
+    /// Tells the neighbours if our place in the tree has changed. Messages on the old paths may get
+    /// lost then, as they may if a neighbour `has_lost` its path.
+    fn advance_tree(&mut self, now: Mono, neighbors: &Neighbors, has_lost: bool) {
+        let news = self.tree.advance(now, neighbors);
+        let news = news.filter(|(links, _)| !links.is_empty());
+        self.out.extend(news.map(|(links, place)| Output::Send {
+            links,
+            frame: place.into(),
+            class: Class::Control,
+        }));
+        if has_lost || self.tree.is_unsettled(now) {
+            self.expect_losses(now);
+        }
+    }
+
+    fn add_link(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId) {
+        let now = clocks.mono;
+        let Some(place) = self.tree.add_link(now, neighbors, link) else {
+            return;
+        };
+        self.out.push(send(link, place));
+        if self.outlets.is_empty() {
+            self.first_link.get_or_insert(now);
+            self.relinks_until = now + RELINK_TIME;
+            self.handover.on_relink(now);
+        }
+        self.add_outlet(clocks, link);
+        self.review_all(clocks, neighbors);
+    }
+
+    fn forget_link(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId) {
+        let now = clocks.mono;
+        self.authors.forget_link(link);
+        self.large.forget_link(now, link);
+        self.unanswered.retain(|other| *other != link);
+        if self.outlets.remove(&link).is_none() {
+            return;
+        }
+        if self.outlets.is_empty() {
+            self.handover.on_relink(now);
+        }
+        self.logs.by_id.retain(|id, log| {
+            log.remotes.remove(&link);
+            if log.fetch.take_if(|fetch| fetch.link == link).is_some() {
+                self.inbox.set_awaited(*id, false);
+            }
+            if log.named_by == Some(link) {
+                log.named_by = log.remotes.keys().next().copied();
+                return log.named_by.is_some() || log.excused > 0;
+            }
+            true
+        });
+        self.count_hearsay();
+        self.leave_paths(now, link);
+        self.review_all(clocks, neighbors);
+    }
+
+    /// Reviews the logs that lack a message, after our links have changed.
+    fn review_all(&mut self, clocks: Now, neighbors: &Neighbors) {
+        let lacking = self
+            .logs
+            .by_id
+            .iter()
+            .filter(|(_, log)| log.stuck_since.is_some());
+        for id in lacking.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.review(clocks, neighbors, id);
+        }
+    }
+
+    fn count_hearsay(&mut self) {
+        for (link, outlet) in self.outlets.iter_mut() {
+            let logs = self.logs.by_id.values();
+            outlet.hearsay = logs.filter(|log| log.named_by == Some(*link)).count();
+        }
+    }
+
+    fn expire_logs(&mut self, now: Now) {
+        self.logs.expire(now);
+        self.count_hearsay();
+    }
+
+    pub(crate) fn expire(&mut self, now: Now) {
+        self.seen.expire(now.mono);
+        self.authors.expire(now.mono);
+        self.handover.expire(now.mono);
+        self.expire_logs(now);
     }
 
     /// Asserts that all tables are within their limits.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(crate) fn check(&self, neighbors: &Neighbors) {
+        assert!(neighbors.have(self.outlets.keys()), "links of positions");
         self.seen.check("ids that were here");
         self.authors.check(neighbors);
-        self.cache.check();
-        self.publisher.check();
+        self.logs.check();
+        self.inbox.check();
         self.tree.check(neighbors);
-        self.grafts.check(neighbors);
-        self.announcements.check(neighbors);
-        self.missing.check(neighbors);
-        self.order.check();
-        self.digests.check(neighbors);
         self.large.check();
-        self.handover.check(neighbors);
+        self.handover.check();
     }
 
     /// Returns the outputs since the last call, in order.
     pub(crate) fn take_outputs(&mut self) -> Vec<Output> {
+        let is_delivery = |output: &&Output| matches!(output, Output::Deliver(_));
+        add(
+            &mut self.counters.delivered,
+            self.out.iter().filter(is_delivery).count() as u64,
+        );
         std::mem::take(&mut self.out)
     }
 
-    /// When [`Input::Timeout`] or [`Input::LargeTimeout`] is due.
+    fn positions_deadline(&self) -> Option<Mono> {
+        self.outlets.values().filter_map(|outlet| outlet.due).min()
+    }
+
+    /// When [`Input::Timeout`] is due.
     #[must_use]
-    pub fn deadline(&self, neighbors: &Neighbors) -> Option<Mono> {
-        let has_link = neighbors.up_links().next().is_some();
-        (self.publisher.deadline(has_link).into_iter())
-            .chain(self.tree.deadline())
-            .chain(self.grafts.deadline())
-            .chain(self.announcements.deadline())
-            .chain(self.missing.deadline())
-            .chain(self.large.deadline())
-            .chain(self.order.deadline())
-            .chain(self.handover.deadline())
-            .chain(self.digests.deadline())
-            .min()
-    }
-
-    pub(crate) fn expire(&mut self, now: Mono) {
-        self.seen.expire(now);
-        self.cache.expire(now);
-        self.authors.expire(now);
-        self.ids_by_prefix.expire(now);
-        self.order.expire(now);
-        self.handover.expire(now);
-    }
-
-    /// Prepares to recover the messages that are in flight on a working link, which we are about to
-    /// close. In a busy room, the next announcements and messages reveal their loss.
-    pub(crate) fn on_closing(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
-        if !self.traffic.is_busy(now) {
-            let delay = self.time_in_flight(now, neighbors);
-            self.digests.compare_without(now, link, delay);
-        }
-    }
-
-    pub(crate) fn forget_link(&mut self, now: Mono, link: LinkId) {
-        self.authors.forget_link(link);
-        self.large.forget_link(now, link);
-        self.grafts.on_prune(link);
-        self.announcements.forget_link(link);
-        self.missing.forget_link(link);
-        self.digests.forget_link(link);
+    pub fn deadline(&self) -> Option<Mono> {
+        let deadlines = [
+            self.publisher.deadline(),
+            self.tree.deadline(),
+            self.positions_deadline(),
+            self.timers.peek().map(|Reverse((due, _))| *due),
+            self.inbox.deadline(),
+            self.large.deadline(),
+        ];
+        deadlines.into_iter().flatten().min()
     }
 
     /// Returns the totals since the start.
     #[must_use]
     pub const fn counters(&self) -> Counters {
-        let mut counters = self.counters;
-        counters.delivered = self.order.count();
-        counters.lost = self.large.lost();
-        counters
+        Counters {
+            lost: self.large.lost(),
+            ..self.counters
+        }
     }
 
-    /// Whether we have already seen this broadcast, so that the signature of another copy need not
-    /// be checked.
+    /// Whether we have already had this bridged message, from any bridge.
     #[must_use]
     pub fn knows(&self, id: &MessageId) -> bool {
-        (self.seen.contains(id) || self.large.held_manifest(id).is_some())
-            && !self.large.has_lost(id)
-            && !self.large.is_queued(id)
+        self.seen.contains(id)
     }
 
-    /// Asks the neighbours soon whether our broadcasts have arrived.
-    pub(crate) fn hurry(&mut self) {
-        self.handover.hurry();
+    /// Removes a message from its log, so that neighbours can no longer fetch it.
+    pub(crate) fn discard(&mut self, message: &Signed) {
+        if let Some(log) = message.log.and_then(|id| self.logs.get_mut(id)) {
+            log.remove(message.sequence);
+        }
     }
 
-    /// Removes a message from the cache, so that neighbours can no longer pull it.
-    pub(crate) fn discard(&mut self, id: &MessageId) {
-        self.cache.remove(id);
+    /// Since when we have followed all logs without an outage, in milliseconds since 1970.
+    fn complete_since_ms(&self, now: Now) -> u64 {
+        self.logs.start(now).promised_ms.max(self.outage_ms)
     }
 
-    /// Our own broadcasts that no neighbour is known to have yet, and when each last made progress.
-    ///
-    /// With `only_plain`, messages that belong to a channel are left out.
-    pub(crate) fn unconfirmed(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
-        self.handover.waiting(only_plain)
+    /// Whether a neighbour has followed all logs since this time, so that its positions show every
+    /// message that we have missed.
+    pub(crate) fn is_witnessed_since(&self, time_ms: u64) -> bool {
+        let mut times = self
+            .outlets
+            .values()
+            .filter_map(|outlet| outlet.complete_since_ms);
+        times.any(|since_ms| since_ms <= time_ms)
+    }
+
+    /// Records how far the application has got in each log.
+    pub(crate) fn delivered(&self, now: Now) -> Delivered {
+        let known = self.logs.by_id.iter().filter(|(_, log)| log.have > 0);
+        Delivered {
+            logs: known.map(|(id, log)| (*id, log.have)).collect(),
+            since_ms: self.logs.start(now).promised_ms,
+            continues: false,
+        }
+    }
+
+    /// Takes over the record of an earlier stay in the room, so that the application does not get
+    /// those messages again.
+    pub(crate) fn resume(&mut self, now: Now, delivered: &Delivered) {
+        if delivered.continues {
+            self.logs.head_start =
+                Duration::from_millis(now.wall_ms.saturating_sub(delivered.since_ms));
+        }
+        for &(id, have) in &delivered.logs {
+            if let Some(log) = self.logs.get_or_add(id) {
+                (log.have, log.dropped) = (have, have);
+            }
+        }
     }
 
     /// Whether we may publish another large broadcast of this size now.
     pub(crate) fn may_publish_large(&self, now: Mono, size: usize) -> bool {
         self.large.may_publish(now, size)
+    }
+
+    /// Whether so many of our messages wait for the rate limit that no bridged one should be added.
+    pub(crate) fn is_queue_full(&self) -> bool {
+        self.publisher.is_full()
     }
 
     /// The manifest of an incomplete large message, against which its pieces are verified.
@@ -490,76 +521,34 @@ impl Broadcast {
         self.large.manifest(id)
     }
 
-    /// The number of bytes that we would send in answer to this PULL.
-    pub(crate) fn answer_len(&self, pull: &Pull) -> usize {
-        let asked = distinct(&pull.ids).filter_map(|id| self.pullable(id));
-        asked.map(|(_, message)| message.bytes.len()).sum()
-    }
-
     /// Whether this request is a normal part of fetching a message, and therefore exempt from the
     /// link's rate limit.
     pub(crate) fn is_free_request(&self, link: LinkId, request: &ChunkRequest) -> bool {
         self.large.is_free_request(link, request)
     }
 
-    /// Whether broadcasts that are not flooded are pushed along this link, rather than announced.
-    #[must_use]
-    pub fn is_eager(&self, link: LinkId) -> bool {
-        self.tree.has(link) || self.grafts.has(link)
+    /// Whether we would push this message to any neighbour if we accepted it.
+    pub(crate) fn would_relay(&self, now: Mono, neighbors: &Neighbors, arrival: &Arrival) -> bool {
+        !(self.receivers(now, neighbors, &arrival.message, Some(arrival.link), false)).is_empty()
     }
 
-    /// Whether to postpone exchanging messages with the timestamp `time_ms`, by this neighbour's
-    /// clock, until a later comparison of digests.
+    /// Whether the link that brought this message should be probed early if it then falls silent.
     ///
-    /// Messages that are older than the history that our application wants are kept only for other
-    /// members. If they have many authors, exchanging them at once would use up the rate limit for
-    /// new authors. We and our neighbours need that allowance to recover current messages.
-    fn postpones(&self, now: Now, neighbors: &Neighbors, link: LinkId, time_ms: u64) -> bool {
-        let their_ms = neighbors.wall_ms_at(now, link).unwrap_or(now.wall_ms);
-        let age_ms = their_ms.saturating_sub(time_ms);
-        !self.authors.has_spare_pulls(now.mono)
-            && now.wall_ms.saturating_sub(age_ms) < self.digests.wanted_from_ms(now)
+    /// That is not the case in a quiet room that is too large to flood. There, most links fall
+    /// silent after each message, and positions reveal what a failed link has lost.
+    pub(crate) fn warrants_early_probe(&self, now: Mono, message: &Signed) -> bool {
+        message.log.is_some() && (self.traffic.may_flood(now) || self.traffic.is_busy(now))
     }
 
-    /// Handles a neighbour's digest, or its reply to ours.
-    fn on_digest(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId, digest: Digest) {
-        let now = clocks.mono;
-        if !digest.reply && self.postpones(clocks, neighbors, link, digest.to_ms) {
-            return;
-        }
-        match self
-            .digests
-            .on_digest(now, &self.cache, link, digest, &mut self.out)
-        {
-            DigestAction::Nothing => {}
-            DigestAction::Reconcile { ours, theirs } => {
-                self.reconcile(now, neighbors, link, &ours, theirs)
-            }
-            DigestAction::Penalize => {
-                self.out.push(Output::Penalize(link, Penalty::BrokenRule));
-            }
-        }
+    pub(crate) fn is_busy(&self, now: Mono) -> bool {
+        self.traffic.is_busy(now)
     }
-}
 
-/// Whether a message's timestamp is close enough to `wall_ms`, allowing for `waited_ms` in a queue.
-const fn is_timely(wall_ms: u64, message: &Headline, waited_ms: u64) -> bool {
-    wall_ms.abs_diff(message.time_ms) <= MAX_CLOCK_SKEW_MS.saturating_add(waited_ms)
-}
+    pub(crate) fn is_overloaded(&self, now: Mono) -> bool {
+        self.traffic.is_overloaded(now)
+    }
 
-/// Skips repeated items, so that a request that names something twice is answered once.
-fn distinct<T: PartialEq>(list: &[T]) -> impl Iterator<Item = &T> {
-    let items = list.iter().enumerate();
-    let first = items.filter(move |(at, item)| !list.iter().take(*at).any(|other| other == *item));
-    first.map(|(_, item)| item)
-}
-
-/// The priority of a broadcast in a link's send queue.
-const fn class(forwarded: bool, large: bool) -> Class {
-    match (forwarded, large) {
-        (true, true) => Class::ForwardedBulk,
-        (true, false) => Class::Forwarded,
-        (false, true) => Class::OwnBulk,
-        (false, false) => Class::Own,
+    pub(crate) const fn set_room_size(&mut self, size: u32) {
+        self.traffic.room_size = size;
     }
 }

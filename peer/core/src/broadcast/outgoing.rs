@@ -1,177 +1,51 @@
-//! Sends our own broadcasts and forwards those of others. For each neighbour, it decides whether a
-//! message is pushed, announced or left out.
-//!
-//! To *push* a message is to send it unrequested, and to *announce* it is to send only its id, so
-//! that the neighbour can *pull* it. Messages are pushed along the *eager* links, which form a
-//! spanning tree. They are pushed along the other, *lazy* links only when they are *flooded*. A
-//! pushed message carries the list `has` of the members that have already been sent a copy.
-//!
-//! A *summary* is a delayed announcement that lists only the prefixes of ids. A *manifest* stands
-//! for a large message, whose *pieces* are fetched afterwards. *Beacons*, which check that the mesh
-//! is connected, and *lookups*, which search for a member, are flooded whatever the load. A room is
-//! *busy* if it has many broadcasts a second (see `traffic`).
-//!
-//! This file also answers pulls, and decides how long a frame may wait to share a packet.
+//! Publishes our own broadcasts, pushes messages to neighbours, and gets ours confirmed.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use easypeers_proto::PeerId;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{IHave, MAX_MESSAGES, Prefix, Pushed};
-use easypeers_proto::{MessageId, PeerId};
+use easypeers_proto::crypto::place::{Lane, LogId};
+use easypeers_proto::wire::frame::{Frame, Positions, Way};
 
-use super::announcements::Announced;
+use super::handover::Witness;
 use super::publisher::Pending;
-use super::{
-    Arrival, Broadcast, FORCED_EVICTION_DELAY, MAX_HAS_LEN, Output, Source, Unsent, class, large,
-    send,
-};
+use super::{Broadcast, Output, class, large};
 use crate::count::add;
-use crate::message::{Class, LinkId, Signed, prefix_of};
-use crate::neighbors::{Link, Neighbors};
+use crate::message::{Class, LinkId, Signed};
+use crate::neighbors::Neighbors;
+use crate::rate::Rate;
 use crate::time::{Mono, Now};
-use crate::tree::pace::{Pace, Way};
 
-/// After we have published nothing for this long, our next message is flooded, because new members
-/// may not know us yet.
-const FLOOD_AFTER_SILENCE: Duration = Duration::from_secs(10);
+/// How long our own large message waits for memory before other members' messages are evicted for
+/// it.
+const FORCED_EVICTION_DELAY: Duration = Duration::from_secs(30);
 
-/// When we leave, our messages up to this age are pushed along lazy links too, because nobody can
-/// pull them from us afterwards.
-const MAX_FINAL_PUSH_AGE_MS: u64 = 2000;
+/// How often we may ask the neighbours for their positions. They send them anyway, a little later.
+pub(super) const ASK_RATE: Rate = Rate::new(20.0, 50.0);
 
-/// In a larger room, carrying `has` along the whole tree costs more bytes than the duplicates that
-/// it prevents.
-const MAX_ROOM_SIZE_FOR_HAS: u32 = 64;
+/// An *orphan* is a message whose author has left. A leaving member hands over the orphans up to
+/// this age.
+const MAX_ORPHAN_AGE_MS: u64 = 15_000;
 
-/// Which lazy links a message is pushed along, in addition to the eager ones.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Flood {
-    None,
-    /// The links that do not go through a tracker. Through a tracker, a second copy is hardly
-    /// faster, and the operator pays for it.
-    Direct,
-    All,
-}
+/// The token of the PING that follows our goodbye.
+pub(super) const GOODBYE_TOKEN: u64 = 1;
 
-fn is_through_tracker(neighbors: &Neighbors, link: LinkId) -> bool {
-    neighbors.get(link).is_some_and(Link::is_through_tracker)
-}
-
-/// The mesh neighbours except the message's author.
-fn receivers<'a>(
-    neighbors: &'a Neighbors,
-    message: &'a Signed,
-) -> impl Iterator<Item = (LinkId, PeerId)> {
-    let links = neighbors.mesh_links().map(|(id, link)| (id, link.peer));
-    links.filter(|(_, peer)| *peer != message.origin)
-}
-
-/// Whether `has` names this member.
-fn is_named(has: &[Prefix], peer: PeerId) -> bool {
-    has.contains(&prefix_of(peer.as_bytes()))
+/// Describes a neighbour as a witness. Returns `None` unless its link is up.
+pub(super) fn witness(now: Now, neighbors: &Neighbors, id: LinkId) -> Option<Witness> {
+    let link = neighbors.get(id)?;
+    let its_time_ms = neighbors.wall_ms_at(now, id).unwrap_or(now.wall_ms);
+    let uptime = Duration::from_millis(its_time_ms.saturating_sub(link.said().epoch));
+    Some(Witness {
+        peer: link.peer,
+        // The neighbour's clock may have been adjusted, but it certainly started before the link
+        // came up.
+        started: now.mono.saturating_sub(uptime).min(link.up_since()?),
+    })
 }
 
 impl Broadcast {
-    /// Whether we would push this message to any neighbour if we accepted it.
-    pub(crate) fn would_relay(&self, now: Mono, neighbors: &Neighbors, arrival: &Arrival) -> bool {
-        let message = &arrival.message;
-        let flood = self.flood(now, neighbors, message, false);
-        receivers(neighbors, message).any(|(id, peer)| {
-            id != arrival.link
-                && !is_named(&arrival.has, peer)
-                && self
-                    .announcement_for(now, neighbors, id, message, flood)
-                    .is_none()
-        })
-    }
-
-    /// Whether the link that brought this message should be probed early if it then falls silent.
-    ///
-    /// That is not the case in a quiet room that uses the tree. There, most links fall silent after
-    /// each message, and SUMMARY frames reveal what a failed link has lost.
-    pub(crate) fn warrants_early_probe(&self, now: Mono, message: &Signed) -> bool {
-        message.kind != Kind::Beacon && (self.traffic.may_flood(now) || self.traffic.is_busy(now))
-    }
-
-    /// How long a small broadcast, or a summary if `message` is `None`, may wait to share a packet
-    /// on this link. Returns `None` if it should leave at once.
-    pub(crate) fn pace(
-        &self,
-        now: Mono,
-        me: PeerId,
-        link: LinkId,
-        message: Option<&Signed>,
-    ) -> Option<Pace> {
-        let is_covered = self.traffic.is_covered();
-        let way = match (self.tree.parent(), message) {
-            (_, Some(message)) if is_covered && message.origin == me => Way::Direct,
-            (parent, _) if is_covered || parent.is_none() => Way::Leading,
-            (parent, _) if parent == Some(link) => Way::ToParent,
-            (_, Some(message)) if self.from_parent == Some(message.id) => Way::FromParent,
-            _ => Way::Sideways,
-        };
-        self.traffic.is_busy(now).then(|| way.into())
-    }
-
-    /// Decides how widely to flood a message. `is_first` asks for all links, so that members get a
-    /// new author's message from several neighbours (see [`strangers`](super::strangers)).
-    fn flood(&self, now: Mono, neighbors: &Neighbors, message: &Signed, is_first: bool) -> Flood {
-        let is_rare = matches!(message.kind, Kind::Beacon | Kind::Lookup);
-        if message.is_large() {
-            Flood::None
-        } else if is_first || is_rare {
-            Flood::All
-        } else if self.traffic.may_flood(now) && neighbors.has_direct_link() {
-            Flood::Direct
-        } else {
-            Flood::None
-        }
-    }
-
-    /// Decides how to announce a message to a neighbour. Returns `None` if the message should be
-    /// pushed.
-    fn announcement_for(
-        &self,
-        now: Mono,
-        neighbors: &Neighbors,
-        link: LinkId,
-        message: &Signed,
-        flood: Flood,
-    ) -> Option<Announced> {
-        let floods = match flood {
-            Flood::None => false,
-            Flood::Direct => !is_through_tracker(neighbors, link),
-            Flood::All => true,
-        };
-        if floods || self.is_eager(link) {
-            return None;
-        }
-        (self.summary_for(now, neighbors, link, message)).or(Some(Announced::Lazy))
-    }
-
-    /// The kind of summary in which to announce a message to this neighbour, if any. A manifest is
-    /// never summarized, because the queue of large messages needs its full id.
-    fn summary_for(
-        &self,
-        now: Mono,
-        neighbors: &Neighbors,
-        link: LinkId,
-        message: &Signed,
-    ) -> Option<Announced> {
-        if message.kind == Kind::Manifest {
-            None
-        } else if self.traffic.is_busy(now) {
-            Some(Announced::Busy)
-        } else if is_through_tracker(neighbors, link) {
-            Some(Announced::ThroughTracker)
-        } else {
-            (!self.traffic.may_flood(now) && !message.is_large()).then_some(Announced::Quiet)
-        }
-    }
-
-    /// Queues our own message, and sends it if possible. A beacon bypasses the queue, and is not
-    /// cached.
+    /// Queues our own message, and sends it if possible. A beacon bypasses the queue.
     pub(super) fn publish(
         &mut self,
         clocks: Now,
@@ -179,287 +53,189 @@ impl Broadcast {
         message: Arc<Signed>,
         chunks: Vec<Arc<[u8]>>,
     ) {
-        let (now, id) = (clocks.mono, message.id);
-        self.note_seen(now, id);
+        if message.log.is_none() {
+            self.seen.insert(clocks.mono, message.id, ());
+        }
         if message.kind == Kind::Beacon {
-            return self.push(now, neighbors, None, 0, Vec::new(), &message);
+            return self.push(
+                clocks.mono,
+                neighbors,
+                &message,
+                Way::default(),
+                None,
+                false,
+            );
         }
-        if self.publisher.push(now, message, chunks) {
-            return self.flush(clocks, neighbors);
-        }
-        let why = if neighbors.up_links().next().is_some() {
-            Unsent::TooFast
-        } else {
-            Unsent::NoLink
-        };
-        self.out.push(Output::NotPublished { id, why });
+        self.publisher.push(clocks.mono, message, chunks);
+        self.flush(clocks, neighbors);
     }
 
-    /// Sends our queued messages as far as the rate limit and memory allow. Without a link, it
-    /// fails those that have waited too long.
+    /// Sends our queued messages as far as the rate limit and memory allow.
     pub(super) fn flush(&mut self, clocks: Now, neighbors: &Neighbors) {
-        let now = clocks.mono;
-        if neighbors.up_links().next().is_some() {
-            loop {
-                let held = &mut self.large;
-                let has_space = |first: &Pending| {
-                    let (size, is_late) = (
-                        large::size(&first.chunks),
-                        now >= first.since + FORCED_EVICTION_DELAY,
-                    );
-                    held.make_space(now, size) || (is_late && held.force_space(now, size))
-                };
-                let Some(pending) = self.publisher.next(now, has_space) else {
-                    return;
-                };
-                let Pending {
-                    message, chunks, ..
-                } = pending;
-                if message.kind == Kind::Manifest {
-                    self.large.keep(now, &message, chunks);
-                }
-                self.cache.insert(now, 0, None, &message);
-                self.push(now, neighbors, None, 0, Vec::new(), &message);
-                self.out.push(Output::Published(message));
-                self.request_confirmation(clocks, neighbors);
+        let (now, has_link) = (clocks.mono, neighbors.up_links().next().is_some());
+        loop {
+            let held = &mut self.large;
+            let has_space = |first: &Pending| {
+                let size = large::size(&first.chunks);
+                let is_late = !has_link || now >= first.since + FORCED_EVICTION_DELAY;
+                held.make_space(now, size) || (is_late && held.force_space(now, size))
+            };
+            let Some(pending) = self.publisher.next(now, has_link, has_space) else {
+                return;
+            };
+            let message = pending.message;
+            let way = Way {
+                born_ms: clocks.wall_ms,
+                ..Way::default()
+            };
+            if message.is_manifest() {
+                self.large.keep(now, &message, pending.chunks);
+                self.large
+                    .add_readers(now, &message, neighbors, neighbors.others(None));
             }
-        }
-        while let Some(message) = self.publisher.next_expired(now) {
-            self.out.push(Output::NotPublished {
-                id: message.id,
-                why: Unsent::NoLink,
-            });
+            if let Some(id) = message.log {
+                self.write(clocks, neighbors, id, &message, way);
+            }
+            self.traffic.note(now);
+            self.push(now, neighbors, &message, way, None, false);
+            self.out.push(Output::Published(message));
         }
     }
 
-    /// Treats a queued message of ours as sent although there is no link, and puts it into the
-    /// cache. A member that returns later finds it there when it compares its cache with ours.
-    pub(crate) fn keep_for_absent(&mut self, now: Mono, id: &MessageId) {
-        let Some(Pending {
-            message, chunks, ..
-        }) = self.publisher.take(id)
-        else {
-            return;
+    /// Adds our own message to its log.
+    fn write(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        id: LogId,
+        message: &Arc<Signed>,
+        way: Way,
+    ) {
+        if let Some(log) = self.logs.get_or_add(id) {
+            (log.author, log.is_own) = (Some(message.origin), true);
+            log.follow(message, 0, None);
+        }
+        self.store(clocks, id, message, way);
+        if let Some(log) = self.logs.get_mut(id).filter(|_| id.is_latest()) {
+            log.show_latest(message);
+        }
+        self.mark_stale(clocks.mono, id, |_| true);
+        // In an empty room, nobody needs a channel's values, unless a member is only away.
+        let is_expected = match neighbors.up_links().next() {
+            Some(_) => neighbors.has_mesh_link(),
+            None => message.lane == Lane::PLAIN || (self.expects_return && !id.is_latest()),
         };
-        let size = large::size(&chunks);
-        if message.kind != Kind::Manifest {
-            self.cache.insert(now, 0, None, &message);
-        } else if self.large.make_space(now, size) || self.large.force_space(now, size) {
-            self.large.keep(now, &message, chunks);
-            self.cache.insert(now, 0, None, &message);
+        if is_expected && message.kind != Kind::Bridged {
+            self.handover
+                .add(clocks.mono, message, neighbors.has_mesh_link());
         }
-        self.out.push(Output::Published(message));
     }
 
-    /// Pushes or announces a message to every neighbour that is not known to have it. `source` is
-    /// `None` for our own message.
+    /// Sends a message that has come `from` a neighbour, or is our own, along its paths.
     pub(super) fn push(
         &mut self,
         now: Mono,
         neighbors: &Neighbors,
-        source: Option<Source>,
-        hops: u8,
-        mut has: Vec<Prefix>,
         message: &Arc<Signed>,
+        way: Way,
+        from: Option<LinkId>,
+        must_flood: bool,
     ) {
-        let large = message.is_large();
-        let flood = if let Some(source) = &source {
-            self.from_parent = (self.tree.parent() == Some(source.link)).then_some(message.id);
-            let is_first =
-                source.is_first && self.authors.needs_backing(now, self.traffic.is_busy(now));
-            self.flood(now, neighbors, message, is_first)
-        } else {
-            // Our beacons do not count as traffic, as those of other members do not. We would
-            // otherwise stop flooding in a room that is just below the threshold.
-            if message.kind != Kind::Beacon {
-                self.traffic.note(now, false);
-            }
-            let is_first = self
-                .last_published
-                .is_none_or(|at| now >= at + FLOOD_AFTER_SILENCE);
-            self.last_published = self
-                .last_published
-                .max(Some(now).filter(|_| message.kind != Kind::Beacon));
-            // In a busy room in which we are linked to nearly all authors, each author sends its
-            // messages to all its neighbours itself.
-            let is_direct = self.traffic.is_busy(now) && self.traffic.is_covered();
-            // Unless the room is busy, an author uses all its links, which in a small room reaches
-            // everybody in one hop.
-            match self.flood(
-                now,
-                neighbors,
-                message,
-                is_first || !self.traffic.is_busy(now),
-            ) {
-                _ if is_direct => Flood::All,
-                flood => flood,
-            }
-        };
-        let floods = flood != Flood::None;
-        let is_resync = source.as_ref().is_some_and(|source| source.is_resync);
-        // `told` collects the neighbours that learn of a manifest from us, and may therefore fetch
-        // its pieces.
-        let (mut push_to, mut told) = (Vec::new(), Vec::new());
-        for (id, peer) in receivers(neighbors, message) {
-            if source.as_ref().is_some_and(|source| source.knows(id)) {
-                continue;
-            }
-            if is_named(&has, peer) {
-                // The neighbour has been sent a copy, but that copy may be lost if a link breaks.
-                // Adding the id to a summary costs little.
-                let is_kept = message.kind != Kind::Beacon;
-                if is_kept
-                    && !self.traffic.is_covered()
-                    && let Some(how) = self.summary_for(now, neighbors, id, message)
-                {
-                    self.announcements.add(now, id, message.id, how);
-                }
-                continue;
-            }
-            // Most neighbours already have a message that we pulled to resynchronise, so it is only
-            // announced.
-            let missed = is_resync.then_some(Announced::Missed);
-            match missed.or_else(|| self.announcement_for(now, neighbors, id, message, flood)) {
-                Some(how) => self.announcements.add(now, id, message.id, how),
-                None => push_to.push((id, peer)),
-            }
-            told.extend((message.kind == Kind::Manifest).then_some(id));
-        }
-        if message.kind == Kind::Manifest {
-            self.large.add_readers(now, &message.id, told.into_iter());
-        }
-        // The tree alone produces no duplicates, so `has` grows only if we use other links.
-        if floods || push_to.iter().any(|(id, _)| !self.tree.has(*id)) {
-            has.push(prefix_of(neighbors.me().as_bytes()));
-            has.extend(push_to.iter().map(|(_, peer)| prefix_of(peer.as_bytes())));
-            // Keep the latest entries, which are the most likely to be a receiver's neighbours.
-            has.drain(..has.len().saturating_sub(MAX_HAS_LEN));
-        } else if self.traffic.room_size > MAX_ROOM_SIZE_FOR_HAS {
-            has.clear();
-        }
-        let pushed = if floods && !large {
-            Pushed::Flood
-        } else {
-            Pushed::Tree
-        };
-        let links: Vec<LinkId> = push_to.into_iter().map(|(id, _)| id).collect();
-        if source.is_some() {
+        let links = self.receivers(now, neighbors, message, from, must_flood);
+        if from.is_some() {
             add(&mut self.counters.forwarded, links.len() as u64);
-        } else if matches!(message.kind, Kind::Broadcast | Kind::Manifest)
-            && neighbors.has_mesh_link()
-        {
-            self.handover.sent(now, message, &links);
         }
         if !links.is_empty() {
             self.out.push(Output::SendGossip {
                 links,
-                hops,
-                pushed,
-                has,
+                way: Way {
+                    is_fetched: false,
+                    ..way
+                },
                 message: Arc::clone(message),
-                class: class(source.is_some(), large),
+                class: class(from.is_some(), message.is_large()),
             });
         }
     }
 
-    /// Before we leave, pushes our last messages along the lazy links too, in case the tree loses
-    /// them.
-    ///
-    /// This is needed only in a busy room in which we are not linked to nearly all authors.
-    /// Otherwise we have already sent our small messages along all links.
-    pub(super) fn push_final_messages(&mut self, clocks: Now, neighbors: &Neighbors) {
-        let is_lazy = |id: &LinkId| !self.is_eager(*id);
-        let links = neighbors.mesh_links().map(|(id, _)| id);
-        let links: Vec<LinkId> = links.filter(is_lazy).collect();
-        if links.is_empty() || !self.traffic.is_busy(clocks.mono) || self.traffic.is_covered() {
-            return;
-        }
-        let recent = self
-            .cache
-            .since(clocks.wall_ms.saturating_sub(MAX_FINAL_PUSH_AGE_MS));
-        for message in recent
-            .filter(|message| message.origin == neighbors.me() && message.kind == Kind::Broadcast)
+    /// Counts this neighbour as a witness for the messages of a log that its position covers.
+    pub(super) fn confirm(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId, id: LogId) {
+        if let Some(log) = self
+            .logs
+            .get(id)
+            .filter(|log| log.is_own || self.is_leaving)
+            && let Some(remote) = log.remotes.get(&link)
+            && let Some(witness) = witness(clocks, neighbors, link)
         {
-            self.out.push(Output::SendGossip {
-                links: links.clone(),
-                hops: 0,
-                pushed: Pushed::Flood,
-                has: Vec::new(),
-                message: Arc::clone(message),
-                class: Class::Own,
+            // A latest message is done once a later one has replaced it.
+            let dropped = if id.is_latest() { 0 } else { remote.dropped };
+            self.handover.on_witness(clocks.mono, witness, &|message| {
+                message.log == Some(id)
+                    && (!message.is_manifest() || id.is_latest() && !log.keeps(message.sequence))
+                    && dropped < message.sequence
+                    && message.sequence <= remote.have
             });
         }
     }
 
-    /// Offers a new neighbour the messages that were sent after its start, but that their author's
-    /// slow clock has dated before it. The comparison of caches goes by timestamps, and would leave
-    /// these messages out.
-    ///
-    /// This is done once for each link, as soon as we know the neighbour's clock.
-    pub(super) fn offer_backdated(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId) {
-        let (Some(neighbor), Some(their_ms)) =
-            (neighbors.get(link), neighbors.wall_ms_at(clocks, link))
-        else {
-            return;
-        };
-        if !self.digests.note_backdated_offer(link) {
-            return;
-        }
-        let started_ms = neighbor.said().epoch;
-        let uptime_ms = their_ms.saturating_sub(started_ms);
-        let is_backdated = |message: &Signed| {
-            message.time_ms < started_ms
-                && (self.order.clock_if_slow(clocks, message, their_ms))
-                    .is_some_and(|clock| clock.time_ms.saturating_sub(message.time_ms) <= uptime_ms)
-        };
-        let mut ids: Vec<MessageId> = (self.cache.since(0))
-            .filter(|message| is_backdated(message))
-            .map(|message| message.id)
-            .collect();
-        // The latest messages are enough, because the neighbour asks for their predecessors.
-        ids.drain(..ids.len().saturating_sub(MAX_MESSAGES));
-        if !ids.is_empty() {
-            self.out.push(send(link, IHave { ids, pull: true }));
+    /// Sends a frame to all neighbours, behind our own broadcasts.
+    fn send_last(&mut self, frame: Frame) {
+        let links: Vec<LinkId> = self.outlets.keys().copied().collect();
+        if !links.is_empty() {
+            let class = Class::OwnBulk;
+            self.out.push(Output::Send {
+                links,
+                frame,
+                class,
+            });
         }
     }
 
-    /// Returns a message that neighbours can pull, with the hop count at its arrival. A manifest
-    /// stays available as long as its pieces, because a neighbour may have had to queue it.
-    pub(super) fn pullable(&self, id: &MessageId) -> Option<(u8, Arc<Signed>)> {
-        let cached = self.cache.get(id);
-        let kept = cached.or_else(|| self.large.held_manifest(id));
-        kept.map(|(hops, message)| (hops, Arc::clone(message)))
+    /// Asks the neighbours for their positions, because the application waits for a confirmation.
+    pub(crate) fn hurry(&mut self, now: Mono) {
+        if self.handover.waiting(false).next().is_some() && self.asks.take(now, ASK_RATE) {
+            let frame = Positions {
+                asks: true,
+                ..Positions::default()
+            };
+            self.send_last(frame.into());
+        }
     }
 
-    /// Sends a stored message to a neighbour that pulls it.
-    pub(super) fn resend(
+    /// Starts tracking the recent orphans like our own messages, and sends a PING to every
+    /// neighbour. Call this after our goodbye.
+    pub(crate) fn ask_before_leaving(
         &mut self,
         clocks: Now,
         neighbors: &Neighbors,
-        link: LinkId,
-        id: &MessageId,
+        has_left: &dyn Fn(PeerId) -> bool,
     ) {
-        let Some((hops, message)) = self.pullable(id) else {
-            return;
-        };
-        let ours = message.origin == neighbors.me();
-        if ours || self.handover.is_leaving() {
-            self.handover.sent_again(clocks.mono, id, link);
+        self.is_leaving = true;
+        let mut adopted = Vec::new();
+        for (id, log) in self.logs.by_id.iter() {
+            if log
+                .author
+                .is_some_and(|author| author != neighbors.me() && has_left(author))
+            {
+                adopted.push(*id);
+                for entry in log.entries.iter().filter(|entry| {
+                    entry.way.born_ms.saturating_add(MAX_ORPHAN_AGE_MS) >= clocks.wall_ms
+                        && (log.dropped.saturating_add(1)..=log.have).contains(&entry.number())
+                        && (!entry.message.is_manifest()
+                            || self.large.is_only_here(&entry.message.id))
+                }) {
+                    self.handover.adopt(clocks.mono, &entry.message);
+                }
+            }
         }
-        let their_ms = neighbors.wall_ms_at(clocks, link).unwrap_or(clocks.wall_ms);
-        // If the author's clock is behind, tell the neighbour so. It would otherwise take the
-        // message for older than it is, and might not deliver it.
-        if let Some(clock) = self.order.clock_if_slow(clocks, &message, their_ms) {
-            self.out.push(send(link, clock));
+        self.unanswered = self.outlets.keys().copied().collect();
+        for id in adopted {
+            for link in self.unanswered.clone() {
+                self.confirm(clocks, neighbors, link, id);
+            }
         }
-        add(&mut self.counters.forwarded, u64::from(!ours));
-        self.out.push(Output::SendGossip {
-            links: vec![link],
-            hops,
-            pushed: Pushed::Pulled,
-            has: vec![prefix_of(neighbors.me().as_bytes())],
-            message,
-            class: class(!ours, true),
-        });
+        self.tell_due(clocks, clocks.mono + Duration::from_secs(60));
+        self.hurry(clocks.mono);
+        self.send_last(neighbors.ping(clocks, GOODBYE_TOKEN).into());
     }
 }

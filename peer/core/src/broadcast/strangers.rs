@@ -1,18 +1,13 @@
 //! Limits the rate of *strangers*, the authors that we see for the first time, as a defence against
 //! Sybil attacks.
 //!
-//! A message is either *pushed* to us unrequested, or *pulled* at our request after a neighbour has
-//! *announced* its id.
-//!
 //! Keys cost nothing, so one member can sign as any number of authors, each of which takes memory
 //! and gets its own rate limit. If all strangers shared a single limit, an attacker could use it up
 //! and lock honest strangers out. Most of the allowance is therefore reserved for strangers that
-//! are *backed* in one of three ways:
+//! are *backed* in one of two ways:
 //!
-//! - Two neighbours push or announce the same message. An honest message comes along several links,
+//! - Two neighbours push the same message or have a position in its log. An honest message comes along several links,
 //!   whereas an attacker would need two links to us, and two to each member further on.
-//! - We pulled the message from most of our neighbours in turn. Two neighbours are not enough here,
-//!   because within minutes invented authors would spread through the whole mesh that way.
 //! - The hop count says that the author is near the neighbour, and the neighbour has not claimed
 //!   that of implausibly many authors. This carries a message through its first hops, after which
 //!   most members get it from two neighbours.
@@ -20,13 +15,12 @@
 //! An honest member forwards only what these limits let it accept. So a neighbour that sends far
 //! more refused messages is penalized, unless most neighbours do, which means that we are new in a
 //! busy room. Messages that are refused for their timestamps count towards that penalty too. A
-//! refused message is offered again when the neighbours next compare their caches.
+//! refused message is fetched later.
 
 use std::collections::VecDeque;
 
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::MAX_DIGEST;
 
 use super::interface::Headline;
 use crate::map::Map;
@@ -53,12 +47,12 @@ const LOOKUP_STRANGER_RATE: Rate = Rate::new(
 /// The part of [`PUSHED_STRANGER_RATE`] that is open to strangers without backing.
 const UNBACKED_STRANGER_RATE: Rate = Rate::new(10.0, 500.0);
 
-/// The rate of strangers whose messages we pull. It is separate, because pulling recovers the
+/// The rate of strangers whose messages we fetch. It is separate, because fetching recovers the
 /// messages that [`PUSHED_STRANGER_RATE`] made us refuse.
-pub(super) const PULLED_STRANGER_RATE: Rate = Rate::new(10.0, 1200.0);
+pub(super) const FETCHED_STRANGER_RATE: Rate = Rate::new(10.0, 1200.0);
 
-/// The part of the burst of [`PULLED_STRANGER_RATE`] that is reserved for backed strangers.
-const PULLS_RESERVED_FOR_BACKED: f32 = 700.0;
+/// The part of the burst of [`FETCHED_STRANGER_RATE`] that is reserved for backed strangers.
+const FETCHES_RESERVED_FOR_BACKED: f32 = 700.0;
 
 /// The rate at which a neighbour may back strangers by claiming that they are its own neighbours. A
 /// member has few neighbours, and they rarely change.
@@ -68,9 +62,6 @@ const NEAR_STRANGER_RATE: Rate = Rate::new(0.05, 16.0);
 
 /// The most neighbours that we assume a member to have.
 const MAX_ASSUMED_NEIGHBORS: f32 = 8.0;
-
-/// This many recent strangers without backing are a *surge*, which suggests that some are invented.
-const SURGE_THRESHOLD: f32 = 128.0;
 
 /// The most hops between a neighbour and an author that it backs as near. At a greater distance,
 /// there are too many members for the claim to mean anything.
@@ -85,32 +76,26 @@ const REFUSAL_RATE: Rate = Rate::new(60.0, 2500.0);
 const NEW_LINK_REFUSAL_RATE: Rate = Rate::new(60.0, 1200.0);
 
 const _: () = assert!(
-    REFUSAL_RATE.burst > PUSHED_STRANGER_RATE.burst + PULLED_STRANGER_RATE.burst
+    REFUSAL_RATE.burst > PUSHED_STRANGER_RATE.burst + FETCHED_STRANGER_RATE.burst
         && REFUSAL_RATE.per_second
-            > PUSHED_STRANGER_RATE.per_second + PULLED_STRANGER_RATE.per_second,
+            > PUSHED_STRANGER_RATE.per_second + FETCHED_STRANGER_RATE.per_second,
     "an honest neighbour may be blamed for what it passes on"
 );
 
 /// The most refused pushes that we remember for each link, in case a second neighbour backs them.
 const MAX_REFUSED_PUSHES: usize = 128;
 
-/// The most refused pulls that we remember for each link. One comparison of digests can cause
-/// hundreds.
-const MAX_REFUSED_PULLS: usize = 1024;
-
 /// The circumstances in which a message arrived.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Context {
-    /// We pulled the message.
+    /// We fetched the message.
     pub(super) asked: bool,
     /// The message's author is the neighbour that sent it.
     pub(super) is_from_author: bool,
-    /// Another neighbour has announced it.
+    /// Another neighbour has a position in its log.
     pub(super) announced: bool,
     /// When the link came up.
     pub(super) up_since: Mono,
-    /// The number of our mesh neighbours.
-    pub(super) mesh_links: usize,
 }
 
 /// One neighbour's allowances and recently refused messages.
@@ -122,8 +107,6 @@ struct LinkRecord {
     near: TokenBucket,
     /// The id prefixes of refused pushes. They are searched linearly for each stranger.
     refused_pushes: VecDeque<u64>,
-    /// The id prefixes of refused pulls.
-    refused_pulls: VecDeque<u64>,
 }
 
 impl LinkRecord {
@@ -132,7 +115,6 @@ impl LinkRecord {
             refused: TokenBucket::full(up_since, NEW_LINK_REFUSAL_RATE),
             near: TokenBucket::empty(up_since),
             refused_pushes: VecDeque::new(),
-            refused_pulls: VecDeque::new(),
         }
     }
 }
@@ -140,12 +122,11 @@ impl LinkRecord {
 /// The remaining allowances for strangers.
 #[derive(Debug)]
 pub(super) struct Strangers {
-    /// An entry is created on demand, and removed once its buckets are full and it has no refused
-    /// pulls.
+    /// An entry is created on demand, and removed once its buckets are full.
     links: Map<LinkId, LinkRecord>,
     pushed: TokenBucket,
     unbacked: TokenBucket,
-    pulled: TokenBucket,
+    fetched: TokenBucket,
     lookups: TokenBucket,
 }
 
@@ -155,7 +136,7 @@ impl Strangers {
             links: Map::default(),
             pushed: TokenBucket::full(Mono::ZERO, PUSHED_STRANGER_RATE),
             unbacked: TokenBucket::full(Mono::ZERO, UNBACKED_STRANGER_RATE),
-            pulled: TokenBucket::full(Mono::ZERO, PULLED_STRANGER_RATE),
+            fetched: TokenBucket::full(Mono::ZERO, FETCHED_STRANGER_RATE),
             lookups: TokenBucket::full(Mono::ZERO, LOOKUP_STRANGER_RATE),
         }
     }
@@ -172,36 +153,17 @@ impl Strangers {
             waiting.max().unwrap_or(0) <= MAX_REFUSED_PUSHES,
             "refused messages"
         );
-        let pulled = self.links.values().map(|record| record.refused_pulls.len());
-        assert!(
-            pulled.max().unwrap_or(0) <= MAX_REFUSED_PULLS,
-            "refused pulls"
-        );
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
         self.links.retain(|_, record| {
-            !record.refused_pulls.is_empty()
-                || !record.refused.is_full(now, REFUSAL_RATE)
+            !record.refused.is_full(now, REFUSAL_RATE)
                 || !record.near.is_full(now, NEAR_STRANGER_RATE)
         });
     }
 
     pub(super) fn forget_link(&mut self, link: LinkId) {
         self.links.remove(&link);
-    }
-
-    /// Whether there is a surge of strangers (see [`SURGE_THRESHOLD`]).
-    pub(super) fn has_surge(&self, now: Mono) -> bool {
-        self.unbacked.level(now, UNBACKED_STRANGER_RATE)
-            < UNBACKED_STRANGER_RATE.burst - SURGE_THRESHOLD
-    }
-
-    /// Whether we could pull as many strangers' messages as one comparison of caches can list, and
-    /// still have some allowance left for lost messages.
-    pub(super) fn has_spare_pulls(&self, now: Mono) -> bool {
-        self.pulled.level(now, PULLED_STRANGER_RATE)
-            > PULLS_RESERVED_FOR_BACKED + 1.5 * MAX_DIGEST as f32
     }
 
     /// Whether the allowance for strangers without backing is about to run out. If so, it is
@@ -218,7 +180,7 @@ impl Strangers {
     /// Whether the limits allow the stranger that wrote this message.
     pub(super) fn allows(&self, now: Mono, message: &Headline, context: Context) -> bool {
         let is_allowed = if context.asked {
-            self.pulled.has(now, PULLED_STRANGER_RATE)
+            self.fetched.has(now, FETCHED_STRANGER_RATE)
         } else {
             self.pushed.has(now, PUSHED_STRANGER_RATE)
         };
@@ -230,7 +192,7 @@ impl Strangers {
     /// Whether the limits allow another stranger without backing.
     fn allows_unbacked(&self, now: Mono, context: Context) -> bool {
         if context.asked {
-            self.pulled.level(now, PULLED_STRANGER_RATE) > PULLS_RESERVED_FOR_BACKED
+            self.fetched.level(now, FETCHED_STRANGER_RATE) > FETCHES_RESERVED_FOR_BACKED
         } else {
             self.unbacked.has(now, UNBACKED_STRANGER_RATE)
         }
@@ -240,10 +202,7 @@ impl Strangers {
     fn is_backed_by_others(&self, message: &Headline, context: Context) -> bool {
         let others = || (self.links.iter()).filter(|(link, _)| **link != message.link);
         let id = prefix(&message.id);
-        let pulled_from = others().filter(|(_, record)| record.refused_pulls.contains(&id));
-        context.announced
-            || others().any(|(_, record)| record.refused_pushes.contains(&id))
-            || (context.asked && pulled_from.count() >= (context.mesh_links / 2).max(1))
+        context.announced || others().any(|(_, record)| record.refused_pushes.contains(&id))
     }
 
     /// Whether the neighbour may back this author as being near it.
@@ -253,7 +212,7 @@ impl Strangers {
             || TokenBucket::empty(context.up_since),
             |stranger| stranger.near,
         );
-        near.level(now, NEAR_STRANGER_RATE) >= near_cost(message.hops)
+        near.level(now, NEAR_STRANGER_RATE) >= near_cost(message.way.hops)
     }
 
     /// Charges an accepted stranger to the allowances that apply.
@@ -267,7 +226,7 @@ impl Strangers {
         }
         let allows_unbacked = self.allows_unbacked(now, context);
         if context.asked {
-            self.pulled.take(now, PULLED_STRANGER_RATE);
+            self.fetched.take(now, FETCHED_STRANGER_RATE);
         } else {
             self.pushed.take(now, PUSHED_STRANGER_RATE);
         }
@@ -277,7 +236,7 @@ impl Strangers {
             if let Some(record) = self.record(message.link, context.up_since) {
                 record
                     .near
-                    .charge(now, NEAR_STRANGER_RATE, near_cost(message.hops));
+                    .charge(now, NEAR_STRANGER_RATE, near_cost(message.way.hops));
             }
         } else if !context.asked {
             self.unbacked.take(now, UNBACKED_STRANGER_RATE);
@@ -309,19 +268,10 @@ impl Strangers {
         let Some(record) = self.record(message.link, context.up_since) else {
             return;
         };
-        let id = prefix(&message.id);
-        if context.asked && record.refused_pulls.contains(&id) {
-            return;
+        if record.refused_pushes.len() >= MAX_REFUSED_PUSHES {
+            record.refused_pushes.pop_front();
         }
-        let (list, most) = if context.asked {
-            (&mut record.refused_pulls, MAX_REFUSED_PULLS)
-        } else {
-            (&mut record.refused_pushes, MAX_REFUSED_PUSHES)
-        };
-        if list.len() >= most {
-            list.pop_front();
-        }
-        list.push_back(id);
+        record.refused_pushes.push_back(prefix(&message.id));
     }
 
     /// Charges a link for a refused message, and returns whether to penalize it. `neighbors` is our

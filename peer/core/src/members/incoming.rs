@@ -33,11 +33,15 @@ impl Members {
         frame: frame::Members,
         verify: impl Fn(&Record) -> bool,
     ) {
-        if let Some(link) = self.links.get_mut(&from).filter(|_| !frame.is_news) {
+        if let Some(link) = self
+            .links
+            .get_mut(&from)
+            .filter(|_| !frame.is_news && !frame.are_former)
+        {
             link.on_reply(&frame.records);
         }
         for record in frame.records {
-            if !self.should_verify(now, from, &record) {
+            if !frame.are_former && !self.should_verify(now, from, &record) {
                 continue;
             }
             let key = self.key.as_ref().filter(|_| record.has_proof());
@@ -60,6 +64,11 @@ impl Members {
                     continue;
                 }
                 Verdict::Forged => return self.out.push_back(Output::BrokenRule(from)),
+            }
+            if frame.are_former {
+                self.former.on_introduced(now, &record);
+                self.out.push_back(Output::Former);
+                continue;
             }
             if !self.list.make_room(now, &record, &mut self.out) {
                 continue;

@@ -223,7 +223,7 @@ pub(super) fn send_members(
             is_news,
             records: records.next().unwrap_or_default().to_vec(),
             lost: lost.next().unwrap_or_default().to_vec(),
-            is_removal_notice: false,
+            ..Members::default()
         };
         out.push_back(Output::Send(link, frame.into()));
     }

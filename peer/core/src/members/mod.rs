@@ -56,6 +56,7 @@ mod clock;
 mod compare;
 mod entering;
 mod exodus;
+mod former;
 mod hints;
 mod host_timeout;
 mod incoming;
@@ -122,6 +123,8 @@ pub enum Output {
     BrokenRule(LinkId),
     /// A record was dropped, because its pass has expired or its user was removed.
     VoidPass,
+    /// A neighbour has sent the record of a former member.
+    Former,
     /// The last link to a member has broken without a goodbye, and no tracker has said that the
     /// member is gone.
     LinkBroken,
@@ -146,6 +149,7 @@ fn prefix(address: PeerId) -> [u8; 4] {
 /// One peer's list of the other members.
 #[derive(Debug)]
 pub struct Members {
+    pub(crate) former: former::Former,
     identity: Arc<Identity>,
     topic: InfoHash,
     /// Our latest record.
@@ -223,6 +227,7 @@ impl Members {
             profile: profile.to_owned(),
             outdated: None,
             may_sign_at: Mono::ZERO,
+            former: former::Former::default(),
             list: List::default(),
             is_partial: false,
             has_forgotten: false,

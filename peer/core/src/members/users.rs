@@ -35,8 +35,14 @@ impl Members {
         let own = self.pass.as_ref()?;
         match address == own.address {
             true => Some(&own.user),
-            false => Some(&self.list.get(address)?.record.pass()?.user),
+            false => Some(&self.last_record(address)?.pass()?.user),
         }
+    }
+
+    /// The record of a member that is listed or has recently left.
+    pub(super) fn last_record(&self, address: PeerId) -> Option<&Arc<Record>> {
+        let listed = self.list.get(address).map(|entry| &entry.record);
+        listed.or_else(|| self.former.get(address))
     }
 
     /// Checks the pass of a record whose signature has been verified.
@@ -62,7 +68,9 @@ impl Members {
         let Some(passes) = &mut self.passes else {
             return;
         };
-        let stays = |record: &Record| record.pass().is_some_and(|pass| passes.is_in_force(pass));
+        let mut stays =
+            |record: &Record| record.pass().is_some_and(|pass| passes.is_in_force(pass));
+        self.former.retain(&mut stays);
         if self.list.evict(self.clock.read(now), stays, &mut self.out) {
             // The evicted members may have been our only path to others.
             self.roll_call.request();

@@ -34,7 +34,9 @@ impl Members {
     pub fn can_write(&self, address: PeerId) -> bool {
         self.key.is_none()
             || (address == self.own.address() && self.proof.is_some())
-            || (self.list.get(address)).is_some_and(|entry| entry.record.has_proof())
+            || self
+                .last_record(address)
+                .is_some_and(|record| record.has_proof())
     }
 
     /// The other members that can write.

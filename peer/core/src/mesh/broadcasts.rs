@@ -9,75 +9,66 @@ use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::{MessageId, PeerId};
 
 use super::Mesh;
-use crate::broadcast::{Arrival, Delivered};
-use crate::message::{LinkId, Signed};
+use crate::broadcast::{Arrival, Delivered, Input};
+use crate::message::Signed;
 use crate::time::{Mono, Now};
-use crate::tree::pace::Pace;
 
 impl Mesh {
-    /// Whether a broadcast that was just delivered is out of order: a later one of its author was
-    /// delivered before it.
-    #[must_use]
-    pub fn is_late(&self, id: &MessageId) -> bool {
-        self.broadcast.is_late(id)
+    /// Whether broadcasts leave this peer short of CPU time.
+    pub(crate) fn is_saturated(&self, now: Mono) -> bool {
+        self.broadcast.is_overloaded(now)
     }
 
-    /// How long to hold a small broadcast that the mesh has just output for this link, so that
-    /// several share a packet. `None` as the `message` stands for a SUMMARY frame, which lists ids.
-    ///
-    /// Returns `None` if the room is not busy, and the frame should be sent at once.
-    #[must_use]
-    pub fn pace(&self, now: Mono, link: LinkId, message: Option<&Signed>) -> Option<Pace> {
-        self.broadcast.pace(now, self.neighbors.me(), link, message)
+    /// Whether so many of our messages wait for the rate limit that no bridged one should be added.
+    pub(crate) fn is_queue_full(&self) -> bool {
+        self.broadcast.is_queue_full()
     }
 
-    /// Prepares to leave: delivers the broadcasts that wait for earlier ones, and makes sure that
-    /// our last broadcasts are sent to all neighbours.
+    /// Prepares to leave: delivers the broadcasts that wait for earlier ones, and confirms those
+    /// that we have.
     pub(crate) fn release_held(&mut self, now: Now) {
-        self.turn(now, false, |mesh| {
-            mesh.broadcast.leave(now, &mesh.neighbors);
-            mesh.route_broadcasts(now);
-        });
+        self.turn(now, false, |mesh| mesh.broadcast_input(now, Input::Leave));
     }
 
     /// A record of the broadcasts that this mesh has delivered to the application, for
     /// [`resume`](Self::resume).
     #[must_use]
-    pub fn delivered(&self) -> Delivered {
-        self.broadcast.delivered(self.neighbors.me())
+    pub fn delivered(&self, now: Now) -> Delivered {
+        self.broadcast.delivered(now)
     }
 
     /// Tells a new mesh which broadcasts the application received during an earlier stay in the
     /// same room. The mesh delivers neither those nor any earlier broadcasts of their authors.
-    pub fn resume(&mut self, delivered: &Delivered) {
-        self.broadcast.resume(Mono::ZERO, delivered);
+    pub fn resume(&mut self, now: Now, delivered: &Delivered) {
+        self.broadcast.resume(now, delivered);
     }
 
-    /// Asks the neighbours soon to confirm our [`unconfirmed`](Self::unconfirmed) broadcasts,
-    /// because the application is waiting for them.
+    /// Asks the neighbours to confirm our [`unconfirmed`](Self::unconfirmed) broadcasts, because
+    /// the application is waiting for them.
     pub(crate) fn hurry(&mut self, now: Now) {
-        self.turn(now, false, |mesh| mesh.broadcast.hurry());
-    }
-
-    /// Notes that this peer has been asleep or disconnected, so that it compares its cache of
-    /// broadcasts with its next neighbours at once.
-    pub(crate) fn expect_missed_broadcasts(&mut self, now: Now) {
-        self.broadcast.expect_missed(now.mono);
-        self.due = self.deadline();
-    }
-
-    /// Returns and resets the number of gaps in authors' sequences whose messages are lost for
-    /// good.
-    pub(crate) const fn take_missed_broadcasts(&mut self) -> u64 {
-        self.broadcast.take_missed()
-    }
-
-    /// Treats our own broadcast as sent although there is no link, and keeps it for members that
-    /// return.
-    pub(crate) fn keep_for_absent(&mut self, now: Now, id: &MessageId) {
-        self.broadcast.keep_for_absent(now.mono, id);
+        self.broadcast.hurry(now.mono);
         self.route_broadcasts(now);
+    }
+
+    /// Notes that this peer has paused, so that the broadcasts of that time are put into order.
+    pub(crate) fn expect_missed_broadcasts(&mut self, now: Now) {
+        self.broadcast_input(now, Input::Woke);
         self.due = self.deadline();
+    }
+
+    /// Notes that this peer has been cut off, so that it cannot tell others what they have missed.
+    pub(crate) const fn note_outage(&mut self, now: Now) {
+        self.broadcast.outage_ms = now.wall_ms;
+    }
+
+    /// Whether a neighbour knows of every broadcast since this time.
+    pub(crate) fn is_witnessed_since(&self, time_ms: u64) -> bool {
+        self.broadcast.is_witnessed_since(time_ms)
+    }
+
+    /// Sets whether a member that is away may return for the broadcasts that we send without a link.
+    pub(crate) const fn set_expects_return(&mut self, expects_return: bool) {
+        self.broadcast.expects_return = expects_return;
     }
 
     /// Sets the members that cannot vouch for a broadcast, for example because they are leaving.
@@ -85,10 +76,8 @@ impl Mesh {
     pub(crate) fn set_unreliable(&mut self, now: Now, members: Vec<PeerId>) -> bool {
         let has_changed = self.broadcast.handover.unreliable() != members;
         if has_changed {
-            self.broadcast
-                .set_unreliable(now.mono, &self.neighbors, members);
-            self.route_broadcasts(now);
-            self.due = self.deadline();
+            self.broadcast.handover.set_unreliable(now.mono, members);
+            self.hurry(now);
         }
         has_changed
     }
@@ -129,7 +118,7 @@ impl Mesh {
 
     /// Whether a neighbour has yet to confirm our goodbye.
     pub(crate) const fn awaits_last_answers(&self) -> bool {
-        self.broadcast.handover.awaits_last_answers()
+        !self.broadcast.unanswered.is_empty()
     }
 
     /// Whether the verification of this broadcast's signature can be deferred.
@@ -148,8 +137,8 @@ impl Mesh {
     }
 
     /// Stops offering a broadcast to neighbours.
-    pub fn discard(&mut self, id: &MessageId) {
-        self.broadcast.discard(id);
+    pub fn discard(&mut self, message: &Signed) {
+        self.broadcast.discard(message);
     }
 
     pub(crate) const fn set_room_size(&mut self, size: u32) {

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Frame, Prefix, Pushed, Sealed, Signal, SignalKind};
+use easypeers_proto::wire::frame::{Frame, Sealed, Signal, SignalKind, Way};
 use easypeers_proto::{MessageId, PeerId};
 
-use crate::broadcast::{Arrival, Headline, Refusal, Unsent};
+use crate::broadcast::{Arrival, Delivery, Headline, Refusal};
 use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::Goodbye;
 use crate::rate::Rate;
@@ -71,8 +71,6 @@ pub enum Input {
     },
     /// The connection of a link is gone.
     LinkClosed(LinkId),
-    /// Some of our own broadcasts were dropped, because the queue of this link was full.
-    Dropped(LinkId),
     /// The transport suspects that this link has failed, so it is probed at once.
     LinkSuspect(LinkId),
     /// A frame has arrived that needs no check by the driver, or has passed it. GOSSIP and CHUNK
@@ -83,16 +81,8 @@ pub enum Input {
         /// The frame.
         frame: Frame,
     },
-    /// A broadcast has arrived that is not [known](super::Mesh::knows), and its signature has been
-    /// verified. It is known from now on.
+    /// A broadcast has arrived, and its signature has been verified.
     Gossip(Arrival),
-    /// A copy of a known broadcast.
-    Duplicate {
-        /// The link that it came along.
-        link: LinkId,
-        /// The broadcast.
-        id: MessageId,
-    },
     /// A broadcast that is [refused](super::Mesh::refusal).
     Refused(Headline, Refusal),
     /// A neighbour has sent something that failed the driver's checks, so it is penalised.
@@ -175,12 +165,8 @@ pub enum Output {
     SendGossip {
         /// The links.
         links: Vec<LinkId>,
-        /// The number of links that it has crossed.
-        hops: u8,
-        /// Why it is sent.
-        pushed: Pushed,
-        /// Members that have already been sent a copy.
-        has: Vec<Prefix>,
+        /// How it has come to us.
+        way: Way,
         /// The broadcast.
         message: Arc<Signed>,
         /// The broadcast's priority in the send queue.
@@ -218,30 +204,12 @@ pub enum Output {
     /// A neighbour is gone.
     Disconnect(PeerId),
     /// A broadcast for the application.
-    Deliver {
-        /// The broadcast.
-        message: Arc<Signed>,
-        /// The number of links that it crossed.
-        hops: u8,
-    },
-    /// A whole large broadcast for the application.
-    DeliverLarge {
-        /// The broadcast's manifest.
-        message: Arc<Signed>,
-        /// The number of links that the manifest crossed.
-        hops: u8,
-        /// The content.
-        data: Vec<u8>,
-    },
-    /// Our broadcast is on its way.
+    Deliver(Delivery),
+    /// At least this many broadcasts for the application are lost. Their author is named if we know
+    /// it.
+    Missed(Option<PeerId>, u64),
+    /// Our broadcast is on its way, or is kept for members that are away.
     Published(Arc<Signed>),
-    /// Our broadcast was dropped without being sent.
-    NotPublished {
-        /// The broadcast.
-        id: MessageId,
-        /// The reason.
-        why: Unsent,
-    },
     /// Our wall clock is this many milliseconds ahead of the neighbours' clocks, and the error
     /// exceeds a minute. `None` means that it is right again.
     ///

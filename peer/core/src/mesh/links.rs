@@ -87,7 +87,7 @@ impl Mesh {
     /// Returns the root of the broadcast tree, if this peer has lost every path to it since the
     /// last call.
     pub(crate) const fn take_lost_root(&mut self) -> Option<Prefix> {
-        self.broadcast.take_lost_root()
+        self.broadcast.tree.take_lost_root()
     }
 
     /// Notes that the room may be partitioned. A new neighbour that has heard the same earlier
@@ -102,11 +102,6 @@ impl Mesh {
         if self.has_link(link) {
             self.topology.note_bridge(link);
         }
-    }
-
-    /// Compares all cached broadcasts on the links that come up in the next seconds.
-    pub(crate) fn compare_whole_cache(&mut self, now: Mono) {
-        self.broadcast.compare_whole_cache(now);
     }
 
     pub(crate) fn learn_keys(&mut self, now: Mono, peer: PeerId, keys: PublicKeys) {

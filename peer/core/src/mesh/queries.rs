@@ -150,8 +150,7 @@ impl Mesh {
         self.neighbors.up_peer(link)
     }
 
-    /// Whether we have already seen this broadcast, so that the signature of another copy need not
-    /// be checked.
+    /// Whether we have already had this bridged message, from any bridge.
     #[must_use]
     pub fn knows(&self, id: &MessageId) -> bool {
         self.broadcast.knows(id)
@@ -166,7 +165,7 @@ impl Mesh {
     /// The [unconfirmed](Self::unconfirmed) broadcasts, or with `only_plain`, only those that
     /// belong to no channel.
     pub(crate) fn awaited(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
-        self.broadcast.unconfirmed(only_plain)
+        self.broadcast.handover.waiting(only_plain)
     }
 
     /// Whether we may publish another large broadcast of this size now.
@@ -178,7 +177,7 @@ impl Mesh {
         self.broadcast.may_publish_large(now, size)
     }
 
-    /// The reason to refuse a broadcast that is not [known](Self::knows), if there is one. Call
+    /// The reason to refuse a broadcast, if there is one. Call
     /// this before verifying its signature.
     #[must_use]
     pub fn refusal(&self, now: Now, message: &Headline) -> Option<Refusal> {

@@ -4,7 +4,10 @@
 use crate::time::{Now, ms};
 
 /// How far our clock may differ from our neighbours' before we report that.
-pub(super) const MAX_CLOCK_ERROR_MS: i64 = 60_000;
+const MAX_CLOCK_ERROR_MS: i64 = 60_000;
+
+/// A timestamp that seems this much older than it should be makes us check the neighbour's clock.
+pub(super) const MAX_DELAY_MS: u64 = 2000;
 
 /// Beyond this difference between two clocks, messages are refused.
 pub const CLOCK_TOLERANCE_MS: u64 = 300_000;
@@ -58,20 +61,9 @@ pub(crate) fn difference(ours: u64, theirs: u64) -> i64 {
     }
 }
 
-/// Returns the offset between two clocks if it is worth correcting for, and otherwise 0. A small
-/// offset may just be latency, and with a very large one all messages are refused anyway.
-pub(super) fn notable(ahead_ms: i64) -> i64 {
-    const NOTABLE_MS: std::ops::RangeInclusive<u64> = 2000..=CLOCK_TOLERANCE_MS;
-    if NOTABLE_MS.contains(&ahead_ms.unsigned_abs()) {
-        ahead_ms
-    } else {
-        0
-    }
-}
-
 /// The median. For an even count, it is the middle value that is closer to zero, so that one of two
 /// neighbours cannot make our clock look wrong.
-pub(super) fn median(mut values: Vec<i64>) -> Option<i64> {
+fn median(mut values: Vec<i64>) -> Option<i64> {
     values.sort_unstable();
     let middle = [values.len().checked_sub(1)? / 2, values.len() / 2];
     middle

@@ -50,7 +50,7 @@ use crate::map::Map;
 use crate::message::LinkId;
 use crate::random::Random;
 use crate::stretch::Lateness;
-use crate::time::{Mono, Now, Short};
+use crate::time::{Mono, Now, Short, ms};
 pub use clock::CLOCK_TOLERANCE_MS;
 use clock::WallClock;
 pub(crate) use clock::difference;
@@ -429,21 +429,23 @@ impl Neighbors {
         Goodbye { reason, peers }
     }
 
-    /// Whether the timestamp of a PING or PONG is far in the past, although this neighbour's clock
-    /// was not behind before.
-    ///
-    /// The frame may just have waited in a queue, so it is no evidence of a wrong clock.
+    /// Whether the timestamp of a PING is older than the neighbour's known clock allows. Either the
+    /// frame has waited in a queue, or that clock was set back.
     fn seems_delayed(&self, now: Now, id: LinkId, theirs_ms: u64) -> bool {
-        let known = self.links.get(&id).and_then(|link| link.ahead_ms);
-        known.is_some_and(|ahead_ms| ahead_ms <= clock::MAX_CLOCK_ERROR_MS)
-            && difference(now.wall_ms, theirs_ms) > clock::MAX_CLOCK_ERROR_MS
+        (self.wall_ms_at(now, id))
+            .is_some_and(|expected_ms| expected_ms.saturating_sub(theirs_ms) > clock::MAX_DELAY_MS)
     }
 
     /// Records a neighbour's timestamp, and reports if our own clock now looks wrong or right
     /// again.
-    fn compare_clocks(&mut self, now: Now, id: LinkId, theirs_ms: u64) {
+    ///
+    /// A timestamp may have waited in a queue, for at most `delay` if that is known. So the offset
+    /// is the lowest one that we have seen, unless a timestamp rules that out.
+    fn compare_clocks(&mut self, now: Now, id: LinkId, theirs_ms: u64, delay: Option<Duration>) {
         if let Some(link) = self.links.get_mut(&id).filter(|link| !link.time_is_old) {
-            link.ahead_ms = Some(difference(now.wall_ms, theirs_ms));
+            let most = difference(now.wall_ms, theirs_ms);
+            let least = delay.map_or(i64::MIN, |delay| most.saturating_sub_unsigned(ms(delay)));
+            link.ahead_ms = Some(link.ahead_ms.unwrap_or(most).clamp(least, most));
         }
         let ahead = self.links.values().filter_map(|link| link.ahead_ms);
         if let Some(wrong) = self.wall.compare(ahead) {
@@ -478,23 +480,9 @@ impl Neighbors {
         Some(now.wall_ms.saturating_add_signed(ahead.saturating_neg()))
     }
 
-    /// How many milliseconds our wall clock is ahead of each neighbour's. Differences that latency
-    /// explains count as zero.
-    pub(crate) fn clock_offsets(&self) -> impl Iterator<Item = i64> {
-        let offsets = self.links.values().filter_map(|link| link.ahead_ms);
-        offsets.map(clock::notable)
-    }
-
-    /// How many milliseconds our wall clock is ahead of one neighbour's. The offset is zero if it
-    /// is unknown or if latency explains it.
-    pub(crate) fn clock_offset_to(&self, id: LinkId) -> i64 {
-        let ahead_ms = self.links.get(&id).and_then(|link| link.ahead_ms);
-        ahead_ms.map_or(0, clock::notable)
-    }
-
-    /// The median of [`clock_offsets`](Self::clock_offsets).
-    pub(crate) fn clock_offset(&self) -> i64 {
-        clock::median(self.clock_offsets().collect()).unwrap_or(0)
+    /// When this peer started, in milliseconds since 1970.
+    pub(crate) const fn epoch(&self) -> u64 {
+        self.epoch
     }
 
     /// Records that data has arrived on this link. Returns whether the link exists.

@@ -92,17 +92,17 @@ impl Neighbors {
         };
         self.send(id, answer);
         self.note_said(id, ping.links, ping.lateness_ms);
-        if !self.seems_delayed(now, id, ping.time_ms) {
-            self.compare_clocks(now, id, ping.time_ms);
-        } else if self.links.get(&id).is_some_and(|link| link.probe.is_none()) {
-            // The timestamp is old. Either the PING was delayed or the neighbour's clock was set
-            // back, and the answer to a probe will show which.
+        self.compare_clocks(now, id, ping.time_ms, None);
+        if self.seems_delayed(now, id, ping.time_ms)
+            && self.links.get(&id).is_some_and(|link| link.probe.is_none())
+        {
+            // The answer to a probe will show whether the neighbour's clock was set back.
             self.probe(now, rng, id);
         }
     }
 
     /// Handles any PONG. If it answers the current probe, that ends the series and gives the link's
-    /// round trip. Its timestamp is compared with our clock unless it seems to be stale.
+    /// round trip. Its timestamp is compared with our clock.
     pub(super) fn on_pong(&mut self, now: Now, id: LinkId, pong: Pong) {
         self.note_answer(now.mono, pong.token);
         let sent_at = Duration::from_millis(pong.token.wrapping_sub(TIMED_TOKENS));
@@ -130,14 +130,7 @@ impl Neighbors {
                 self.wake_for(id);
             }
             self.note_said(id, pong.links, pong.lateness_ms);
-            // The timestamp is too old even if the answer took the whole time since the first
-            // probe, so the neighbour's clock must have been set back.
-            let is_set_back = longest_delay.is_some_and(|delay| {
-                self.seems_delayed(now, id, pong.time_ms.saturating_add(ms(delay)))
-            });
-            if is_set_back || !self.seems_delayed(now, id, pong.time_ms) {
-                self.compare_clocks(now, id, pong.time_ms);
-            }
+            self.compare_clocks(now, id, pong.time_ms, longest_delay);
         }
     }
 

@@ -116,6 +116,13 @@ impl EarlyMessages {
         Some(self.held.remove(at))
     }
 
+    /// Removes and returns the held messages that `is_ready` selects, oldest first.
+    pub(super) fn take_all(&mut self, is_ready: impl Fn(Origin) -> bool) -> Vec<Held> {
+        self.held
+            .extract_if(.., |held| is_ready(held.origin))
+            .collect()
+    }
+
     pub(super) fn retain(&mut self, is_kept: impl Fn(Origin) -> bool) {
         self.held.retain(|held| is_kept(held.origin));
     }

@@ -75,26 +75,22 @@ fn read_gossip(
     signatures: &mut Signatures,
 ) -> Read {
     let Gossip {
-        hops,
-        pushed,
-        has,
+        way,
         envelope: bytes,
     } = gossip;
     let Ok(envelope) = Envelope::decode(&bytes) else {
         return Read::Wrong("malformed message");
     };
     let id = envelope.id();
-    if mesh.knows(&id) {
-        return Read::Input(Input::Duplicate { link, id });
-    }
     let draft = envelope.draft();
+    let origin = envelope.from();
     let headline = Headline {
         link,
-        hops,
-        pushed,
+        way,
+        log: draft.place.map(|place| place.log(origin, draft.epoch)),
         kind: draft.kind,
         id,
-        origin: envelope.from(),
+        origin,
         epoch: draft.epoch,
         sequence: draft.sequence,
         time_ms: draft.time_ms,
@@ -103,6 +99,9 @@ fn read_gossip(
         return Read::Input(Input::Refused(headline, refusal));
     }
     match draft.kind {
+        Kind::Broadcast | Kind::Manifest | Kind::Bridged if draft.place.is_none() => {
+            return Read::Wrong("malformed message");
+        }
         Kind::Beacon if !draft.payload.is_empty() => {
             return Read::Wrong("beacon with a payload");
         }
@@ -125,9 +124,7 @@ fn read_gossip(
     }
     let arrival = Arrival {
         link,
-        hops,
-        pushed,
-        has,
+        way,
         message: Arc::new(Signed::new(&envelope, Arc::clone(&bytes))),
     };
     if mesh.may_defer_check(now.mono, &arrival) {

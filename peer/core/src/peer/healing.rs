@@ -202,17 +202,13 @@ impl Peer {
         self.search.is_missing(member) || self.members.suspects(member)
     }
 
-    /// Tells the mesh if this new link may be the only one to another part of the room. That part
-    /// has broadcasts that we lack, and wrong clocks may date them outside the usual comparison.
+    /// Tells the mesh if this new link may be the only one to another part of the room.
     pub(super) fn note_bridge(&mut self, link: LinkId, peer: PeerId) {
         if self.search.is_running()
             || self.has_lost(peer)
             || self.liveness.self_check.awaits_answer()
         {
             self.mesh.note_bridge(link);
-        }
-        if self.has_lost(peer) {
-            self.mesh.compare_whole_cache(self.now.mono);
         }
     }
 

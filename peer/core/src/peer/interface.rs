@@ -10,7 +10,7 @@ use easypeers_proto::crypto::envelope::Content;
 use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::crypto::{Identity, PublicKeys};
-use easypeers_proto::wire::frame::{Frame, Latest, Prefix, Pushed};
+use easypeers_proto::wire::frame::{Frame, Latest, Way};
 use easypeers_proto::wire::item::Item;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 
@@ -175,9 +175,7 @@ pub enum Outgoing {
     /// A broadcast. A driver that has deferred the signature check must make it before sending, and
     /// call [`Peer::discard`](super::Peer::discard) if it fails.
     Gossip {
-        hops: u8,
-        pushed: Pushed,
-        has: Vec<Prefix>,
+        way: Way,
         message: Arc<Signed>,
     },
 }
@@ -207,7 +205,7 @@ pub struct Origin {
     /// Which user wrote the message, since several users can have one address in turn.
     pub(super) user: Option<UserMark>,
     pub is_direct: bool,
-    /// The message is out of order, because a later one of its sender was delivered before it.
+    /// The direct message is out of order, because a later one of its sender was delivered before it.
     pub is_late: bool,
 }
 
@@ -269,7 +267,6 @@ pub enum Output {
     Broadcast {
         message: Arc<Signed>,
         hops: u8,
-        is_late: bool,
         data: Option<Vec<u8>>,
     },
     /// A plain direct message.

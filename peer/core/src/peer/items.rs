@@ -21,13 +21,15 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::callers::Waiter;
+use super::early::Held;
 use super::requests::is_for_host;
 use super::room::ROOM_MARK_NUMBER;
 use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
+use crate::broadcast::KEPT_FOR;
 use crate::members;
-use crate::message::Class;
+use crate::message::{Class, LinkId};
 use crate::reasons::{Explanation, LeaveReason};
-use crate::time::{Mono, Now};
+use crate::time::{Mono, Now, ms};
 
 /// The id of the send queue for replies to a neighbour's request for records (an INDEX frame),
 /// which carry parts of the member list. They can be large, and must not delay control frames.
@@ -68,6 +70,39 @@ impl Peer {
         }
     }
 
+    /// Notes that the application allows this member again. Neighbours may still keep what it has
+    /// sent while it was blocked.
+    pub fn note_unblocked(&mut self, member: PeerId) {
+        let now_ms = self.now.wall_ms;
+        self.unblocked.retain(|&(other, since_ms)| {
+            other != member && now_ms.saturating_sub(since_ms) <= ms(KEPT_FOR)
+        });
+        self.unblocked.push((member, now_ms));
+    }
+
+    /// Whether a member has recently vanished without a goodbye, and has not returned.
+    pub(super) fn expects_return(&self) -> bool {
+        let mut absent = self.members.former.absent(self.now.mono);
+        absent.any(|member| self.members.get(member).is_none())
+    }
+
+    /// Sends the record of an author that is no longer listed, ahead of its messages. The neighbour
+    /// needs it to know the author's user, and whether it may write.
+    pub(super) fn introduce_author(&mut self, links: &[LinkId], author: PeerId) {
+        for &link in links {
+            if self.members.get(author).is_none()
+                && let Some(frame) = self.members.former.introduce(link, author)
+            {
+                self.send(
+                    vec![link],
+                    Outgoing::Frame(frame.into()),
+                    Class::Control,
+                    Turn::First,
+                );
+            }
+        }
+    }
+
     /// Whether a member is on the application's list.
     pub(super) fn is_shown(&self, member: PeerId) -> bool {
         self.members.get(member).is_some() && !self.blocked.contains(&member)
@@ -104,7 +139,9 @@ impl Peer {
 
     /// Whether this member's `join` has not been reported yet, and can still be expected.
     pub(super) fn awaits_join(&self, member: PeerId) -> bool {
-        !self.is_shown(member) && (!self.members.is_partial() || self.has_passes())
+        !self.is_shown(member)
+            && !self.members.former.is_introduced(member)
+            && (!self.members.is_partial() || self.has_passes())
     }
 
     /// Delivers the items that have waited for the `join` of this member.
@@ -117,11 +154,26 @@ impl Peer {
     /// stay held.
     fn release_held_of(&mut self, from: PeerId, user: Option<&User>, around: &dyn Surroundings) {
         while let Some(held) = self.early.take(from, user) {
-            match (self.admits(held.origin, around), held.plain) {
-                (false, _) => {}
-                (true, Some(message)) => self.out.push_back(message),
-                (true, None) => self.deliver_items(held.origin, Body::Bytes(held.items)),
-            }
+            self.deliver_held(held, around);
+        }
+    }
+
+    fn deliver_held(&mut self, held: Held, around: &dyn Surroundings) {
+        match (self.admits(held.origin, around), held.plain) {
+            (false, _) => {}
+            (true, Some(message)) => self.out.push_back(message),
+            (true, None) => self.deliver_items(held.origin, Body::Bytes(held.items)),
+        }
+    }
+
+    /// Delivers the held messages of all members whose records have arrived, in their order.
+    pub(super) fn release_listed(&mut self, around: &dyn Surroundings) {
+        let mut early = std::mem::take(&mut self.early);
+        let ready = early
+            .take_all(|origin| !self.awaits_join(origin.from) && !self.lacks_author_pass(origin));
+        self.early = early;
+        for held in ready {
+            self.deliver_held(held, around);
         }
     }
 
@@ -233,6 +285,11 @@ impl Peer {
                     }
                 }
                 let reason = self.members.why_gone(record.address());
+                let may_return =
+                    !was_blocked && !matches!(reason, LeaveReason::Goodbye | LeaveReason::PassVoid);
+                if reason != LeaveReason::PassVoid {
+                    self.members.former.add(self.now.mono, &record, may_return);
+                }
                 if !was_blocked {
                     if !self.lacks_pass() && self.keep_if_expected(&record, reason) {
                         return;
@@ -254,6 +311,7 @@ impl Peer {
                     self.release_held(address, around);
                 }
             }
+            members::Output::Former => self.has_new_records = true,
             members::Output::LinkBroken => {
                 let checks = self.search.on_link_broken(self.now.mono);
                 self.out.extend(checks.then_some(Output::CheckTrackers));
@@ -280,10 +338,13 @@ impl Peer {
             self.blocked.push(address);
             return self.hide(address);
         }
+        if was_blocked {
+            self.note_unblocked(address);
+        }
         self.room.unlisted_host.take_if(|host| *host == address);
         self.out.push_back(Output::Listed(record));
         self.early.on_listed(address);
-        self.release_held(address, around);
+        self.has_new_records = true;
     }
 
     /// Takes a member off the application's list, and ends the requests to and from it.

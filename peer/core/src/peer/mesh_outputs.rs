@@ -6,16 +6,15 @@
 //!
 //! *Signalling* exchanges the WebRTC offers and answers that set up new links.
 
-use std::sync::Arc;
-
 use easypeers_proto::crypto::place::Lane;
-use easypeers_proto::wire::frame::{self, Frame, Pushed, SignalKind};
+use easypeers_proto::wire::frame::{self, Frame, SignalKind};
 use easypeers_proto::{MessageId, OfferId, PeerId};
 
-use super::pacer::Hold;
-use super::{Body, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn};
-use crate::mesh::{self, Goodbye, Input, LinkId, Neighbor, Reason, SHORT, Unsent};
-use crate::message::{Class, Signed};
+use super::pacer::Load;
+use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
+use crate::broadcast::Delivery;
+use crate::mesh::{self, Goodbye, Input, LinkId, Neighbor, Reason, SHORT};
+use crate::message::Class;
 use crate::reasons::CloseReason;
 use crate::signal::{self, Via};
 
@@ -51,24 +50,17 @@ impl Peer {
         let now = self.now;
         match output {
             Mesh::Frame(from, frame) => self.on_neighbor_frame(from, frame, around),
-            // A SUMMARY that only lists our recent broadcasts is not urgent, unlike one that asks
-            // for some.
-            Mesh::Send {
-                links,
-                frame: Frame::Summary(summary),
-                class,
-            } if !summary.asks => {
-                self.send_paced(links, Outgoing::Frame(summary.into()), class, around);
-            }
             Mesh::Send {
                 links,
                 frame,
                 class,
             } => {
                 let source = match frame {
-                    // This PING asks the neighbour to confirm our broadcasts, so it must queue
+                    // This frame asks the neighbour to confirm our broadcasts, so it must queue
                     // behind them.
-                    Frame::Ping(_) if class == Class::OwnBulk => Some(*self.me.as_bytes()),
+                    Frame::Ping(_) | Frame::Positions(_) if class == Class::OwnBulk => {
+                        Some(*self.me.as_bytes())
+                    }
                     _ => source(&frame),
                 };
                 let turn = source.map_or(Turn::First, Turn::Source);
@@ -80,28 +72,21 @@ impl Peer {
             }
             Mesh::SendGossip {
                 links,
-                hops,
-                pushed,
-                has,
+                way,
                 message,
                 class,
             } => {
+                if way.is_fetched {
+                    self.introduce_author(&links, message.origin);
+                }
                 // A large broadcast joins its author's queue. A small one has priority, but may be
                 // held to share a packet unless the neighbour has requested it.
-                let turn = match message.is_large() {
-                    true => Turn::Source(*message.origin.as_bytes()),
-                    false => Turn::First,
-                };
-                let frame = Outgoing::Gossip {
-                    hops,
-                    pushed,
-                    has,
-                    message,
-                };
-                if turn == Turn::First && pushed != Pushed::Pulled {
-                    self.send_paced(links, frame, class, around);
-                } else {
-                    self.send(links, frame, class, turn);
+                let source = message.is_large().then(|| *message.origin.as_bytes());
+                let frame = Outgoing::Gossip { way, message };
+                match source {
+                    Some(source) => self.send(links, frame, class, Turn::Source(source)),
+                    None if way.is_fetched => self.send(links, frame, class, Turn::First),
+                    None => self.send_paced(links, frame, class, around),
                 }
             }
             Mesh::Close { link, goodbye } => {
@@ -131,22 +116,12 @@ impl Peer {
             Mesh::MaybeSplit => self.handle_signal(now, signal::Input::MaybeSplit, around),
             Mesh::Connect(peer) => self.out.push_back(Output::Connect(peer)),
             Mesh::Disconnect(peer) => self.out.push_back(Output::Disconnect(peer)),
-            Mesh::Deliver { message, hops } => self.deliver(message, hops, None, around),
-            Mesh::DeliverLarge {
-                message,
-                hops,
-                data,
-            } => self.deliver(message, hops, Some(data), around),
+            Mesh::Deliver(delivery) => self.deliver(delivery, around),
+            Mesh::Missed(Some(author), _) if author == self.me || !around.allows(author) => {}
+            Mesh::Missed(_, count) => self.out.push_back(Output::Missed(count)),
             Mesh::Published(message) => {
-                self.sender.on_published(message.id, Ok(()));
+                self.sender.on_published(message.id);
                 self.out.push_back(Output::Published(message));
-            }
-            Mesh::NotPublished { id, why } => {
-                let failure = match why {
-                    Unsent::NoLink => Failure::NoLink,
-                    Unsent::TooFast => Failure::TooFast,
-                };
-                self.sender.on_published(id, Err(failure));
             }
             Mesh::ClockOff(ahead_ms) => {
                 if ahead_ms.is_some() {
@@ -179,34 +154,28 @@ impl Peer {
         });
     }
 
-    /// Sends a small broadcast or a SUMMARY frame. In a busy room, the frame is held so that it can
-    /// share a packet.
+    /// Sends a small broadcast. If this peer sends too many packets, one that it forwards is held
+    /// so that it can share a packet.
     fn send_paced(
         &mut self,
-        mut links: Vec<LinkId>,
+        links: Vec<LinkId>,
         frame: Outgoing,
         class: Class,
         around: &dyn Surroundings,
     ) {
-        let message = match &frame {
-            Outgoing::Gossip { message, .. } => Some(&**message),
-            _ => None,
+        let now = self.now.mono;
+        let load = Load {
+            is_saturated: self.mesh.is_saturated(now),
+            links: self.mesh.up_links().count(),
         };
-        let is_held = |link: &mut LinkId| {
-            let pace = self.mesh.pace(self.now.mono, *link, message);
-            pace.is_some_and(|pace| {
-                self.pacer
-                    .hold(self.now.mono, *link, Hold::Pace(pace), around)
-            })
+        let turn = match self
+            .pacer
+            .hold_broadcast(now, &links, class == Class::Own, load, around)
+        {
+            true => Turn::Held,
+            false => Turn::First,
         };
-        let held: Vec<_> = links.extract_if(.., is_held).collect();
-        if held.is_empty() {
-            return self.send(links, frame, class, Turn::First);
-        }
-        if !links.is_empty() {
-            self.send(links, frame.clone(), class, Turn::First);
-        }
-        self.send(held, frame, class, Turn::Held);
+        self.send(links, frame, class, turn);
     }
 
     /// Closes a link to a member that the application does not allow, or that has no valid pass.
@@ -282,31 +251,33 @@ impl Peer {
     }
 
     /// Gives a broadcast to the application, either as a plain message or as items of channels and
-    /// states. `data` is the content of a large broadcast that came in chunks.
-    fn deliver(
-        &mut self,
-        message: Arc<Signed>,
-        hops: u8,
-        data: Option<Vec<u8>>,
-        around: &dyn Surroundings,
-    ) {
-        let missed = self.mesh.take_missed_broadcasts();
-        self.out
-            .extend((missed > 0).then_some(Output::Missed(missed)));
-        let is_late = self.mesh.is_late(&message.id);
+    /// states.
+    fn deliver(&mut self, delivery: Delivery, around: &dyn Surroundings) {
+        let Delivery {
+            message,
+            hops,
+            born_ms,
+            data,
+        } = delivery;
+        self.signer
+            .places
+            .follow(message.clock_ms(), self.now.wall_ms);
+        let mut unblocked = self.unblocked.iter();
+        if unblocked.any(|&(member, since_ms)| member == message.origin && born_ms < since_ms) {
+            return;
+        }
         let origin = Origin {
             id: message.id,
             from: message.origin,
             user: message.user,
             is_direct: false,
-            is_late,
+            is_late: false,
         };
         if message.lane == Lane::PLAIN {
             let size = data.as_ref().map_or(message.bytes.len(), Vec::len);
             let plain = Output::Broadcast {
                 message,
                 hops,
-                is_late,
                 data,
             };
             return self.deliver_plain(origin, plain, size);

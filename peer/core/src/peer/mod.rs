@@ -96,7 +96,7 @@ use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::description::Hello;
 use easypeers_proto::wire::frame::Frame;
-use easypeers_proto::{InfoHash, MessageId, PeerId};
+use easypeers_proto::{InfoHash, PeerId};
 
 use self::callers::Callers;
 use self::departure::Departure;
@@ -123,6 +123,7 @@ use crate::latest::{Seen, Value, Values};
 use crate::liveness::Liveness;
 use crate::members::Members;
 use crate::mesh::{Delivered, Input, LinkId, Mesh};
+use crate::message::Signed;
 use crate::signal::{self, Signal};
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
@@ -182,6 +183,11 @@ pub struct Peer {
     stretch: Stretch,
     /// Listed members that the application does not allow.
     blocked: Vec<PeerId>,
+    /// When members were last unblocked, in milliseconds since 1970. What they have sent before is
+    /// not delivered.
+    unblocked: Vec<(PeerId, u64)>,
+    /// Records have arrived, for which messages may be waiting.
+    has_new_records: bool,
     /// The sender may have work, and must run before the next [`Step`].
     is_sending: bool,
     step: Step,
@@ -206,7 +212,7 @@ impl Peer {
             settings.mesh.seed,
         );
         let mut mesh = Mesh::new(settings.mesh);
-        mesh.resume(delivered);
+        mesh.resume(now, delivered);
         let mut members = Members::new(now, Arc::clone(&identity), topic, name, profile);
         let key = settings.documents.lock().key.clone();
         let mut room = Room::new(me, settings.documents, settings.generation);
@@ -246,6 +252,8 @@ impl Peer {
             silent_flushes: Vec::new(),
             stretch: Stretch::default(),
             blocked: Vec::new(),
+            unblocked: Vec::new(),
+            has_new_records: false,
             is_sending: false,
             step: Step::Done,
             out: VecDeque::new(),
@@ -371,8 +379,8 @@ impl Peer {
 
     /// Drops a broadcast whose deferred signature check (see `signatures`) has failed, and
     /// penalises the link of its author.
-    pub fn discard(&mut self, id: &MessageId, author: LinkId) {
-        self.mesh.discard(id);
+    pub fn discard(&mut self, message: &Signed, author: LinkId) {
+        self.mesh.discard(message);
         self.broken_rule(author);
     }
 
@@ -529,9 +537,10 @@ impl Peer {
     /// Signs and broadcasts a message of the protocol itself, such as the lookup of a member. It
     /// bypasses the application's queue.
     pub fn publish(&mut self, now: Now, kind: Kind, payload: &[u8]) {
-        if let Some(signed) = self
-            .signer
-            .sign(now.wall_ms, kind, Content::Binary, payload)
+        if (kind == Kind::Beacon || !self.mesh.is_queue_full())
+            && let Some(signed) = self
+                .signer
+                .sign(now.wall_ms, kind, Content::Binary, payload)
         {
             let (message, chunks) = (Arc::new(signed), Vec::new());
             self.handle(now, Input::Publish { message, chunks });
@@ -574,6 +583,8 @@ impl Peer {
                 self.on_direct_output(output, around);
             } else if let Some(output) = self.members.poll_output() {
                 self.on_members_output(output, around);
+            } else if std::mem::take(&mut self.has_new_records) {
+                self.release_listed(around);
             } else if let Some(output) = self.signal.poll_output() {
                 self.on_signal_output(output);
             } else if let Some(event) = self.sender.poll_event() {
@@ -641,7 +652,11 @@ impl Peer {
     /// Hands the application's next broadcast to the mesh. Returns whether the sender should run
     /// again.
     fn send_next(&mut self, around: &dyn Surroundings) -> bool {
-        let (is_alone, mesh) = (self.is_alone(), &self.mesh);
+        let expects_return = self.expects_return();
+        self.mesh.set_expects_return(expects_return);
+        // While a tracker answers, it is the other members that are away, and not this peer.
+        let is_online = self.room.election.count.others.is_some() && !self.lacks_pass();
+        let (is_alone, mesh) = (self.is_alone() || (expects_return && is_online), &self.mesh);
         let has_room = |size| {
             let room = mesh.up_links().map(|(link, _)| around.has_room(link, size));
             room.reduce(|some, other| some || other)
@@ -657,7 +672,6 @@ impl Peer {
                 self.out.push_back(Output::Sent);
                 self.tell_mesh(Input::Publish { message, chunks });
             }
-            Event::Keep(id) => self.mesh.keep_for_absent(self.now, &id),
             Event::RequestConfirmation => self.mesh.hurry(self.now),
             Event::Cut(data) => self.out.push_back(Output::Cut(data)),
             Event::Answer(room::STATE_WRITES_CALL, _) => self.room.on_writes_sent(),
@@ -724,7 +738,7 @@ impl Peer {
         self.set_time(now);
         self.directs.leave();
         self.mesh.release_held(now);
-        self.mesh.delivered()
+        self.mesh.delivered(now)
     }
 
     /// The last step of leaving: says goodbye, and fails the calls whose messages are unsent. The

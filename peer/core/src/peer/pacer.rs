@@ -2,7 +2,7 @@
 //! several threads at both ends, while another frame in the same packet costs almost nothing.
 //!
 //! Two kinds of frame are held: delivery receipts of direct messages, which wait for a reply that
-//! is likely to follow, and small broadcasts in a busy room. The frames stay in the queues of the
+//! is likely to follow, and small broadcasts that we forward while we send many packets. The frames stay in the queues of the
 //! driver, and this module only decides when they are released.
 //!
 //! Invariants: a held frame leaves no later than the next urgent frame on its link. A browser tab
@@ -11,7 +11,8 @@
 use std::time::Duration;
 
 use super::interface::Surroundings;
-use crate::mesh::{LinkId, Pace};
+use crate::mesh::LinkId;
+use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
 /// How long the delivery receipt of a request or a response is held, so that it can share a packet
@@ -24,6 +25,21 @@ const RESPONSE_WAIT: Duration = Duration::from_millis(25);
 /// of the current task of the browser's event loop.
 const LISTENER_REPLY_WAIT: Duration = Duration::from_millis(2);
 
+/// The packets with broadcasts that leave at once. Beyond this rate, forwarded broadcasts are
+/// collected.
+const PACKET_RATE: Rate = Rate::new(200.0, 100.0);
+
+/// How long broadcasts are collected for each link that we have, and at most. A peer that is short
+/// of CPU time waits twice as long.
+const COLLECTING_TIME: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(40));
+
+/// What decides how long broadcasts are collected.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Load {
+    pub(super) is_saturated: bool,
+    pub(super) links: usize,
+}
+
 /// What a frame waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hold {
@@ -31,8 +47,8 @@ pub(super) enum Hold {
     Listeners,
     /// The answer to a request.
     Answer,
-    /// The next paced packet. A busy room sends its broadcasts at intervals.
-    Pace(Pace),
+    /// More broadcasts, for this long after the last ones have left.
+    Broadcasts(Duration),
 }
 
 /// The links whose held frames are released together.
@@ -46,9 +62,10 @@ struct Batch {
 
 #[derive(Debug, Default)]
 pub(super) struct Pacer {
-    /// One batch each for broadcasts that travel away from the root of the broadcast tree,
-    /// broadcasts that travel towards the root, and delivery receipts.
-    batches: [Batch; 3],
+    /// One batch each for broadcasts and for delivery receipts.
+    batches: [Batch; 2],
+    /// The packets that may still leave at once. It is `None` until the first broadcast.
+    packets: Option<TokenBucket>,
     /// The held frames wait only until the current task of the browser's event loop has ended.
     awaits_task: bool,
     /// The last receipt left together with a reply, so the next one probably will too.
@@ -56,7 +73,7 @@ pub(super) struct Pacer {
 }
 
 /// The index of the receipts in [`Pacer::batches`].
-const RECEIPT_BATCH: usize = 2;
+const RECEIPT_BATCH: usize = 1;
 
 impl Pacer {
     /// Returns whether a frame for this link is to be held, and if so, schedules its release.
@@ -69,7 +86,7 @@ impl Pacer {
         hold: Hold,
         around: &dyn Surroundings,
     ) -> bool {
-        let [downward, upward, receipts] = &mut self.batches;
+        let [broadcasts, receipts] = &mut self.batches;
         let (due, batch) = match hold {
             Hold::Listeners if around.shares_task() => {
                 self.awaits_task |= !self.is_conversation;
@@ -77,10 +94,7 @@ impl Pacer {
             }
             Hold::Listeners => return false,
             Hold::Answer => (now + RESPONSE_WAIT, receipts),
-            Hold::Pace(Pace { gap, is_upward }) => {
-                let batch = if is_upward { upward } else { downward };
-                (batch.released + gap, batch)
-            }
+            Hold::Broadcasts(gap) => (broadcasts.released + gap, broadcasts),
         };
         self.awaits_task |= batch.due.is_none() && around.is_throttled();
         batch.due = Some(batch.due.map_or(due, |other| other.min(due)));
@@ -88,6 +102,26 @@ impl Pacer {
             batch.links.push(link);
         }
         true
+    }
+
+    /// Returns whether a small broadcast for these links is to be held. Our own never is.
+    pub(super) fn hold_broadcast(
+        &mut self,
+        now: Mono,
+        links: &[LinkId],
+        is_own: bool,
+        load: Load,
+        around: &dyn Surroundings,
+    ) -> bool {
+        let packets = self
+            .packets
+            .get_or_insert_with(|| TokenBucket::full(now, PACKET_RATE));
+        // Held frames count too, so that collecting goes on for as long as the rate stays high.
+        let has_room = packets.charge_if_any(now, PACKET_RATE, links.len() as f32);
+        let is_held = !is_own && (load.is_saturated || !has_room || self.batches[0].due.is_some());
+        let gap = (COLLECTING_TIME.0 * load.links as u32).min(COLLECTING_TIME.1);
+        let hold = Hold::Broadcasts(if load.is_saturated { gap * 2 } else { gap });
+        is_held && links.iter().all(|link| self.hold(now, *link, hold, around))
     }
 
     /// When the next batch is due. [`Mono::ZERO`] asks for a turn as soon as the browser's current

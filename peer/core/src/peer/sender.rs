@@ -11,7 +11,7 @@
 //! *manifest* of their hashes is signed.
 //!
 //! Without a link, a broadcast waits for `LINK_WAIT_TIMEOUT` and then fails. The exception is a
-//! room that is known to be empty, where sending on a channel succeeds at once. While all
+//! room whose other members have left or are away, where sending on a channel succeeds at once. While all
 //! neighbours run Easypeers 1, which has no channels, their items are *parked* (set aside) so that
 //! plain broadcasts can pass, and they fail after the same time.
 
@@ -28,7 +28,7 @@ use easypeers_proto::crypto::place::Lane;
 
 use super::interface::{Answer, Call, Data, Failure};
 use super::signer::Signer;
-use crate::broadcast::publisher::{LINK_WAIT_TIMEOUT, MEMORY_RETRY_INTERVAL};
+use crate::broadcast::publisher::MEMORY_RETRY_INTERVAL;
 use crate::mesh::Mesh;
 use crate::message::Signed;
 use crate::state::Exchange;
@@ -37,6 +37,9 @@ use queue::{MAX_UNCHUNKED_BYTES, Queue, Queued, Waiting};
 
 /// The lane that carries the writes to shared states.
 const STATE_LANE: Lane = Lane(Exchange::STREAM);
+
+/// How long a broadcast waits for a link before it fails.
+pub(super) const LINK_WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Once the first broadcast in the queue has waited this long, small ones with another lane or
 /// `latest` key may overtake it.
@@ -79,9 +82,6 @@ impl Pieces {
 pub(super) enum Event {
     /// A signed message for the mesh, with its chunks if it is a manifest.
     Publish(Arc<Signed>, Vec<Arc<[u8]>>),
-    /// The room seems to be empty, so the mesh should keep this message instead of waiting for a
-    /// link.
-    Keep(MessageId),
     /// A flush is waiting, so the mesh should ask the neighbours soon to confirm our broadcasts.
     RequestConfirmation,
     /// The driver must split this large broadcast into `Pieces`.
@@ -98,8 +98,6 @@ struct Current {
     lane: Lane,
     latest: Option<String>,
     callers: Vec<Call>,
-    /// The mesh has been told to keep this broadcast for absent members. See `Event::Keep`.
-    is_kept: bool,
 }
 
 fn answer(out: &mut VecDeque<Event>, calls: Vec<Call>, result: &Result<MessageId, Failure>) {
@@ -254,16 +252,6 @@ impl Sender {
         let is_for_nobody = |lane: Lane, callers: &[Call]| {
             (is_alone && lane != Lane::PLAIN) || (is_deserted && callers.is_empty())
         };
-        if let Some(current) = &mut self.current
-            && !is_linked
-            && !current.is_kept
-            && is_for_nobody(current.lane, &current.callers)
-            && let Some(id) = current.id
-        {
-            current.is_kept = true;
-            self.out.push_back(Event::Keep(id));
-            return true;
-        }
         while self.current.is_none() {
             if let Some(first) = self.queue.front()
                 && has_room(0) == Some(true)
@@ -328,7 +316,6 @@ impl Sender {
                         lane: first.lane,
                         latest: first.latest,
                         callers: first.callers,
-                        is_kept: false,
                     });
                     if data.1.len() > MAX_UNCHUNKED_BYTES {
                         self.out.push_back(Event::Cut(data));
@@ -371,12 +358,12 @@ impl Sender {
         }
     }
 
-    /// Answers the callers of a broadcast that the mesh has sent or given up. Other ids, such as
+    /// Answers the callers of a broadcast that the mesh has sent. Other ids, such as
     /// those of bridged messages, are ignored.
-    pub(super) fn on_published(&mut self, id: MessageId, result: Result<(), Failure>) {
+    pub(super) fn on_published(&mut self, id: MessageId) {
         let is_ours = |current: &Current| current.id == Some(id);
         if self.current.as_ref().is_some_and(is_ours) {
-            self.answer(&result.map(|()| id));
+            self.answer(&Ok(id));
         }
     }
 

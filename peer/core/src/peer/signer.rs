@@ -1,15 +1,14 @@
 //! Numbers and signs this peer's broadcasts.
 //!
-//! All kinds of broadcast share one sequence of numbers. A broadcast of the application also names
-//! its predecessor in its *lane*, so that receivers can restore the order. Each channel is a lane,
-//! and plain broadcasts form another.
+//! A broadcast of the application gets the next number of its log, and names its predecessor in its
+//! *lane*. Each channel is a lane, and plain broadcasts form another.
 
 use std::fmt::Debug;
 use std::sync::Arc;
 
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::crypto::envelope::{Content, Draft, Kind};
+use easypeers_proto::crypto::envelope::{Content, Draft, Kind, MAX_PAYLOAD};
 use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::crypto::place::{Lane, Places};
 use easypeers_proto::crypto::record::Record;
@@ -39,14 +38,15 @@ impl Crypto for Ed25519 {
     }
 }
 
-/// Holds this peer's identity and the sequence number of its last broadcast.
+/// Holds this peer's identity and the numbers of its last broadcasts.
 #[derive(Debug)]
 pub struct Signer {
     identity: Arc<Identity>,
     epoch: u64,
     crypto: Box<dyn Crypto>,
+    /// The number of our last beacon or lookup.
     sequence: u64,
-    places: Places,
+    pub(super) places: Places,
     /// The user whose pass this peer has, in a room with passes.
     pub(super) user: Option<UserMark>,
 }
@@ -91,10 +91,17 @@ impl Signer {
         content: Content,
         payload: &[u8],
     ) -> Option<Signed> {
-        self.sequence = self.sequence.saturating_add(1);
-        let sequence = self.sequence;
-        let place = matches!(kind, Kind::Broadcast | Kind::Manifest)
-            .then(|| self.places.next(lane, sequence, time_ms, latest));
+        // A number that is drawn must be used, or it would leave a gap in the log.
+        if payload.len() > MAX_PAYLOAD {
+            return None;
+        }
+        let (sequence, place) = if matches!(kind, Kind::Beacon | Kind::Lookup) {
+            self.sequence = self.sequence.saturating_add(1);
+            (self.sequence, None)
+        } else {
+            let (number, place) = self.places.next(lane, time_ms, latest);
+            (number, Some(place))
+        };
         let draft = Draft {
             kind,
             content,

@@ -170,7 +170,6 @@ impl Peer {
     /// Starts to connect a replacement for each link that can have one, and publishes offers
     /// through a tracker.
     fn replace_links(&mut self) {
-        self.mesh.expect_missed_broadcasts(self.now);
         let links: Vec<_> = self.mesh.up_links().map(|(link, _)| link).collect();
         for link in links {
             self.mesh.doubt(link);
@@ -205,6 +204,7 @@ impl Peer {
 
     fn begin_outage(&mut self, since_ms: u64) {
         let had_company = self.members.digest().count > 1;
+        self.mesh.note_outage(self.now);
         self.outage.get_or_insert(Outage {
             since_ms,
             had_company,
@@ -212,7 +212,8 @@ impl Peer {
     }
 
     /// Notes when this peer is cut off. Once it is back, the application is told that it may have
-    /// missed broadcasts, if the outage lasted about as long as members keep them, or longer.
+    /// missed broadcasts, if the outage lasted about as long as members keep them, or longer,
+    /// and no neighbour knows what was sent meanwhile.
     fn advance_outage(&mut self) {
         let count = self.room.election.count;
         if !self.is_linked() && count.is_lost() && self.room.election.has_been_in() {
@@ -225,6 +226,7 @@ impl Peer {
             && self.now.wall_ms.saturating_sub(outage.since_ms)
                 >= ms(KEPT_FOR.saturating_sub(FETCH_TIME))
             && (outage.had_company || self.is_linked())
+            && !self.mesh.is_witnessed_since(outage.since_ms)
         {
             self.out.push_back(Output::Missed(1));
         }

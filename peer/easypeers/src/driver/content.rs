@@ -26,10 +26,10 @@ fn to_data(content: Content, bytes: Vec<u8>) -> Option<Data> {
 
 /// A broadcast as the application gets it; `None` for a text that is not UTF-8.
 ///
-/// `late` means that a later message of the author was delivered first. The message is unverified
+/// The message is unverified
 /// if a member has relayed it for a peer of Easypeers 1, the older JavaScript library. `user` is
 /// left empty here and in `direct`, and is filled in on delivery.
-pub(super) fn broadcast(signed: &Signed, hops: u8, late: bool, bytes: Vec<u8>) -> Option<Message> {
+pub(super) fn broadcast(signed: &Signed, hops: u8, bytes: Vec<u8>) -> Option<Message> {
     Some(Message {
         id: signed.id,
         from: signed.origin,
@@ -39,7 +39,7 @@ pub(super) fn broadcast(signed: &Signed, hops: u8, late: bool, bytes: Vec<u8>) -
         user: None,
         hops: hops.into(),
         time_ms: signed.time_ms,
-        late,
+        late: false,
     })
 }
 

@@ -4,11 +4,11 @@
 //! the tables of every member.
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::Pushed;
+use easypeers_proto::wire::frame::Way;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use super::{Attack, Target};
+use super::{Attack, Target, fresh};
 use crate::message::Author;
 use crate::packet::Packet;
 
@@ -28,11 +28,12 @@ impl Attack for Authors {
 pub(super) fn broadcast(target: &Target, rng: &mut StdRng) -> Packet {
     let author = Author::new(rng, target.now);
     Packet::Gossip {
-        // Claim a low hop count, because peers give priority to new authors that are near a
-        // neighbour.
-        hops: rng.random_range(1..=3),
-        pushed: Pushed::Flood,
-        has: Vec::new(),
+        way: Way {
+            // Claim a low hop count, because peers give priority to new authors that are near a
+            // neighbour.
+            hops: rng.random_range(1..=3),
+            ..fresh(false)
+        },
         message: author.sign(rng, Kind::Broadcast, &[0; PAYLOAD_BYTES], 1, target.now),
     }
 }

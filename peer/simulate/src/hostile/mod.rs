@@ -14,13 +14,13 @@ mod authors;
 mod chunks;
 mod missing;
 mod patient;
+mod positions;
 mod pull;
 mod replay;
 mod requests;
 mod route;
 mod signal;
 mod split;
-mod summaries;
 mod tree;
 mod who;
 mod who_steady;
@@ -28,6 +28,8 @@ mod who_steady;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Debug;
 
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{Position, Positions, Way, Wish};
 use easypeers_proto::{MessageId, PeerId};
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -65,12 +67,12 @@ pub(crate) enum AttackKind {
     Patient,
     /// WHO queries for members' keys, within each neighbor's limits.
     WhoSteady,
-    /// This and the next three attacks send false TREE and SUMMARY frames, within each neighbor's
+    /// This and the next three attacks send false TREE and POSITIONS frames, within each neighbor's
     /// limits.
     Highest,
     Generations,
     Paths,
-    Summaries,
+    Positions,
 }
 
 impl AttackKind {
@@ -94,7 +96,7 @@ impl AttackKind {
             Self::Highest => "highest",
             Self::Generations => "generations",
             Self::Paths => "paths",
-            Self::Summaries => "summaries",
+            Self::Positions => "positions",
         }
     }
 
@@ -120,7 +122,7 @@ impl AttackKind {
             Self::Highest => "names a root that does not exist, with the highest generation",
             Self::Generations => "starts a new generation ten times a second",
             Self::Paths => "takes the root, and keeps changing its path and its cost",
-            Self::Summaries => "announces what it does not hand out, and asks for what it has",
+            Self::Positions => "announces what it does not hand out, and asks for what it has",
         }
     }
 
@@ -146,7 +148,7 @@ impl AttackKind {
             Self::Pull => Box::new(pull::Pulls::default()),
             Self::Who => Box::new(who::Questions),
             Self::Route => Box::new(route::Routes::default()),
-            Self::Missing => Box::new(missing::Missing::default()),
+            Self::Missing => Box::new(missing::Missing),
             Self::Chunks => Box::new(chunks::Chunks::default()),
             Self::Authors => Box::new(authors::Authors),
             Self::Replay => Box::new(replay::Replays::default()),
@@ -155,7 +157,7 @@ impl AttackKind {
             Self::Highest => Box::new(tree::Places::new(tree::highest)),
             Self::Generations => Box::new(tree::Places::new(tree::generations)),
             Self::Paths => Box::new(tree::Places::new(tree::paths)),
-            Self::Summaries => Box::new(summaries::Summaries::default()),
+            Self::Positions => Box::new(positions::FalsePositions::default()),
             Self::Everything | Self::Returning => {
                 let all = Self::ALL.map(Self::start).into();
                 Box::new(Everything { all, turn: 0 })
@@ -305,4 +307,30 @@ fn any_peer(rng: &mut StdRng) -> PeerId {
 
 fn any_message(rng: &mut StdRng) -> MessageId {
     MessageId::new(rng.random())
+}
+
+/// The way of a message that claims to come straight from its author, this very moment.
+fn fresh(is_fetched: bool) -> Way {
+    Way {
+        born_ms: u64::MAX,
+        is_fetched,
+        ..Way::default()
+    }
+}
+
+/// A frame that claims all messages of each log up to a number, at no cost.
+fn positions(claims: impl Iterator<Item = (LogId, u64)>) -> Packet {
+    let position = |(log, have)| Position {
+        log,
+        have,
+        kept: u32::MAX,
+        cost: 0,
+        wish: Wish::Open,
+        born_ms: 0,
+    };
+    let frame = Positions {
+        list: claims.map(position).collect(),
+        ..Positions::default()
+    };
+    Packet::Frame(frame.into())
 }

@@ -1,87 +1,74 @@
-//! A simulated attack that evades the rate limit for authors, which does not apply to messages that
-//! a neighbor has requested.
+//! A simulated attack that evades the rate limit for authors, which is higher for messages that a
+//! neighbor has asked for.
 //!
-//! The hostile member announces its new messages in IHAVE frames that ask for an immediate PULL,
-//! and answers each PULL. In between, it sends PULL frames that request the same message of another
-//! member 64 times.
-//!
-//! IHAVE lists the ids of broadcasts that a peer has, and PULL requests broadcasts by their ids.
+//! The hostile member keeps advancing its position in its own log, and answers each WANT. In
+//! between, it asks for all of another member's log again and again.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 
-use easypeers_core::message::Signed;
-use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Frame, IHave, MAX_MESSAGES, Pull, Pushed};
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{Frame, Want};
 use rand::rngs::StdRng;
 
-use super::{Attack, Target};
+use super::{Attack, Target, fresh, positions};
 use crate::packet::Packet;
+use crate::time::{EPOCH_MS, MS};
 
-use std::sync::Arc;
+/// How many messages each position adds, and each answer has.
+const MESSAGES_PER_STEP: u64 = 64;
 
-/// The most announced messages that are kept until a neighbor requests them, for all links
-/// together.
-const MAX_OFFERED_MESSAGES: usize = 4096;
-
-/// Every sixteenth frame is a PULL.
-const FRAMES_PER_PULL: u64 = 16;
+/// Every sixteenth frame is a WANT.
+const FRAMES_PER_WANT: u64 = 16;
 
 #[derive(Debug, Default)]
 pub(super) struct Pulls {
-    /// The sequence number of the last message that the attacker has signed.
-    sequence: u64,
+    /// The position that the attacker has claimed last.
+    have: u64,
     sent: u64,
-    /// The announced messages that no neighbor has requested yet.
-    offered: HashMap<MessageId, Arc<Signed>>,
-    /// Messages that neighbors asked for, with their connections.
-    wanted: VecDeque<(u32, Arc<Signed>)>,
-    /// The latest message of another member.
-    heard: Option<MessageId>,
+    own: Option<LogId>,
+    /// The numbers that neighbors have asked for, with their connections.
+    wanted: VecDeque<(u32, u64)>,
+    /// The log of another member.
+    heard: Option<LogId>,
 }
 
 impl Attack for Pulls {
     fn next(&mut self, target: &Target, rng: &mut StdRng) -> Option<Packet> {
         self.sent += 1;
-        if let Some(id) = self
+        let new = || LogId::new(target.me.id, EPOCH_MS + target.me.born / MS, false);
+        let own = *self.own.get_or_insert_with(new);
+        if let Some(log) = self
             .heard
-            .filter(|_| self.sent.is_multiple_of(FRAMES_PER_PULL))
+            .filter(|_| self.sent.is_multiple_of(FRAMES_PER_WANT))
         {
-            let ids = vec![id; MAX_MESSAGES];
-            return Some(Packet::Frame(Pull { ids }.into()));
+            let want = Want {
+                log,
+                after: 0,
+                through: u64::MAX,
+                since_ms: 0,
+            };
+            return Some(Packet::Frame(want.into()));
         }
         let wanted = (self.wanted.iter()).position(|(conn, _)| *conn == target.conn);
-        if let Some((_, message)) = wanted.and_then(|at| self.wanted.remove(at)) {
+        if let Some((_, number)) = wanted.and_then(|at| self.wanted.remove(at)) {
+            let message = (target.me).sign(rng, Kind::Broadcast, &[0; 256], number, target.now);
             return Some(Packet::Gossip {
-                hops: 0,
-                pushed: Pushed::Pulled,
-                has: Vec::new(),
+                way: fresh(true),
                 message,
             });
         }
-        if self.offered.len() >= MAX_OFFERED_MESSAGES {
-            self.offered.clear();
-        }
-        let ids = (0..MAX_MESSAGES).map(|_| {
-            self.sequence += 1;
-            let (sequence, now) = (self.sequence, target.now);
-            let message = target
-                .me
-                .sign(rng, Kind::Broadcast, &[0; 256], sequence, now);
-            let id = message.id;
-            self.offered.insert(id, message);
-            id
-        });
-        let ids = ids.collect();
-        Some(Packet::Frame(IHave { ids, pull: true }.into()))
+        self.have += MESSAGES_PER_STEP;
+        Some(positions([(own, self.have)].into_iter()))
     }
 
     fn hear(&mut self, conn: u32, packet: &Packet) -> bool {
         match packet {
-            Packet::Gossip { message, .. } => self.heard = Some(message.id),
-            Packet::Frame(Frame::Pull(pull)) => {
-                let wanted = pull.ids.iter().filter_map(|id| self.offered.remove(id));
-                self.wanted.extend(wanted.map(|message| (conn, message)));
+            Packet::Gossip { message, .. } => self.heard = message.log.or(self.heard),
+            Packet::Frame(Frame::Want(want)) if Some(want.log) == self.own => {
+                self.wanted
+                    .extend((1..=MESSAGES_PER_STEP).map(|step| (conn, want.after + step)));
+                return true;
             }
             Packet::Frame(_) => {}
         }

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use easypeers_core::message::{HOP_LIMIT, Signed};
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::frame::{Frame, Pushed, Route, Sealed};
+use easypeers_proto::wire::frame::{Frame, Route, Sealed};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 
 use super::authors::{self, broadcast};
-use super::{Attack, Target, any_message, any_peer};
+use super::{Attack, Target, any_message, any_peer, fresh};
 use crate::packet::Packet;
 
 /// How many broadcasts are recorded, and how many sealed messages.
@@ -71,9 +71,7 @@ impl Attack for Replays {
 
 fn repeat(message: &Arc<Signed>) -> Packet {
     Packet::Gossip {
-        hops: 0,
-        pushed: Pushed::Flood,
-        has: Vec::new(),
+        way: fresh(false),
         message: Arc::clone(message),
     }
 }

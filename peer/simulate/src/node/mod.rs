@@ -24,8 +24,8 @@ use easypeers_core::time::{Mono, Now};
 use easypeers_core::topology::BROWSER_FLIP_INTERVAL;
 use easypeers_core::tracker::TrackerId;
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::wire::frame::Pushed;
-use easypeers_proto::{InfoHash, MessageId, PeerId};
+use easypeers_proto::wire::frame::Way;
+use easypeers_proto::{InfoHash, PeerId};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -231,21 +231,15 @@ impl Node {
         self.peer.mesh().up_peer(LinkId(conn.into())).is_some()
     }
 
-    /// Whether the mesh has this message.
-    pub(crate) fn knows(&self, id: &MessageId) -> bool {
-        self.peer.mesh().knows(id)
-    }
-
-    /// Why the mesh refuses a message that it does not have. Asked before its signature is checked.
+    /// Why the mesh refuses a message. Asked before its signature is checked.
     /// `None` means that the mesh would accept it.
     pub(crate) fn refusal(
         &self,
         link: LinkId,
-        hops: u8,
-        pushed: Pushed,
+        way: Way,
         message: &Signed,
     ) -> Option<(Headline, Refusal)> {
-        let headline = Headline::new(link, hops, pushed, message);
+        let headline = Headline::new(link, way, message);
         let refusal = self.peer.mesh().refusal(self.clocks(), &headline)?;
         Some((headline, refusal))
     }
@@ -300,7 +294,7 @@ impl Node {
     /// Whether the mesh would accept this message.
     pub(crate) fn takes(&self, message: &Signed) -> bool {
         let link = LinkId(u64::MAX);
-        !self.knows(&message.id) && self.refusal(link, 0, Pushed::Flood, message).is_none()
+        self.refusal(link, Way::default(), message).is_none()
     }
 
     /// Drops the node and returns how many bytes its mesh and its signalling occupied.

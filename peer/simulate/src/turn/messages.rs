@@ -14,7 +14,7 @@ use easypeers_core::mesh::LinkId;
 use easypeers_core::message::{Class, Signed};
 use easypeers_core::peer::{Answer, Call};
 use easypeers_proto::crypto::envelope::{Content, Kind};
-use easypeers_proto::wire::frame::Pushed;
+use easypeers_proto::wire::frame::Way;
 
 use super::{SIGNATURE_TIME, Turn};
 use crate::check;
@@ -47,9 +47,10 @@ impl Turn<'_> {
         let up = up.filter(|c| self.node.counts(*c));
         let links: Vec<_> = up.map(|c| LinkId(c.into())).collect();
         let packet = Packet::Gossip {
-            hops: 0,
-            pushed: Pushed::Flood,
-            has: Vec::new(),
+            way: Way {
+                born_ms: time_ms,
+                ..Way::default()
+            },
             message,
         };
         self.transmit(&links, packet, Class::Own);
@@ -92,14 +93,13 @@ impl Turn<'_> {
         }
     }
 
-    /// Records a delivered broadcast. Debug builds check that it is no duplicate, and is in order
-    /// unless `is_late`.
-    pub(super) fn on_broadcast(&mut self, message: &Signed, hops: u8, is_late: bool) {
+    /// Records a delivered broadcast. Debug builds check that it is no duplicate, and is in order.
+    pub(super) fn on_broadcast(&mut self, message: &Signed, hops: u8) {
         let (p, at) = (self.p, self.node.clock());
         if check::ON {
             let verdict = self.world.checks.on_delivered(p, message.id);
             self.world.hold(p, verdict);
-            let verdict = self.world.checks.on_order(p, message, is_late);
+            let verdict = self.world.checks.on_order(p, message);
             self.world.hold(p, verdict);
         }
         self.world

@@ -87,7 +87,7 @@ impl Turn<'_> {
         if network.stage_at(c, side) == Stage::Admitted {
             let to = &self.world.peers[network.peer_at(c, 1 - side)];
             let checks = &mut self.world.checks;
-            let verdict = checks.on_sent(self.p, (c, side), to.id, packet);
+            let verdict = checks.on_sent((c, side), to.id, packet);
             // A hostile peer lies about what it has.
             if !to.hostile {
                 self.world.hold(self.p, verdict);
@@ -181,34 +181,18 @@ impl Turn<'_> {
             return;
         }
         let link = LinkId(c.into());
-        if let Packet::Gossip {
-            hops,
-            pushed,
-            message,
-            ..
-        } = &packet
-            && let Some((headline, refusal)) = self.node.refusal(link, *hops, *pushed, message)
+        if let Packet::Gossip { way, message } = &packet
+            && let Some((headline, refusal)) = self.node.refusal(link, *way, message)
         {
             return self.mesh(Input::Refused(headline, refusal));
         }
         if check::ON {
             let up = self.node.counts(c);
-            self.world.checks.on_taken(self.p, (c, side), up, &packet);
+            self.world.checks.on_taken((c, side), up, &packet);
         }
         let input = match packet {
-            Packet::Gossip {
-                hops,
-                pushed,
-                has,
-                message,
-            } => {
-                let arrival = Arrival {
-                    link,
-                    hops,
-                    pushed,
-                    has,
-                    message,
-                };
+            Packet::Gossip { way, message } => {
+                let arrival = Arrival { link, way, message };
                 if !(self.node.peer.mesh()).may_defer_check(self.node.now(), &arrival) {
                     self.node.work(SIGNATURE_TIME);
                     self.count(Costs::verification);

@@ -1,5 +1,5 @@
 //! Frames for members that are temporarily away, such as a frozen browser tab. They make the room
-//! wait for the member, and help it to resynchronise.
+//! wait for the member.
 
 use super::{FrameError, FrameFields, HEADER_LEN, ID_LEN, U64_LEN, write_numbers};
 use crate::PeerId;
@@ -68,39 +68,5 @@ impl FrameFields for Away {
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.member.as_bytes());
         write_numbers(&[self.incarnation, self.remaining_ms], out);
-    }
-}
-
-/// CLOCK: the current time on an author's clock.
-///
-/// It is sent before a requested broadcast whose author's clock is behind. Otherwise the
-/// broadcast's timestamp would make it seem older than it is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Clock {
-    /// The author's address.
-    pub author: PeerId,
-    /// The current time on the author's clock, in milliseconds since 1970.
-    pub time_ms: u64,
-}
-
-impl Clock {
-    /// The frame for this author.
-    #[must_use]
-    pub const fn new(author: PeerId, time_ms: u64) -> Self {
-        Self { author, time_ms }
-    }
-}
-
-impl FrameFields for Clock {
-    const KIND: u8 = 0x2c;
-    const MAX_LEN: usize = HEADER_LEN + ID_LEN + U64_LEN;
-
-    fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
-        Ok(Self::new(reader.peer_id()?, reader.u64()?))
-    }
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(self.author.as_bytes());
-        write_numbers(&[self.time_ms], out);
     }
 }

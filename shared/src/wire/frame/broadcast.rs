@@ -1,271 +1,219 @@
 //! Frames that spread broadcasts and repair what was lost.
 //!
-//! An *eager* link carries whole broadcasts. A *lazy* link carries only their ids
-//! (*announcements*), and the receiver *pulls* the broadcasts that it lacks.
-//!
-//! A *broadcast* is a message to all members of a room. The eager links form a spanning tree, which
-//! GRAFT and PRUNE change. DIGEST and MISSED detect losses. Of a large broadcast, only a list of
-//! hashes (its *manifest*) is spread, and peers fetch its pieces with CHUNK_REQUEST.
+//! Each broadcast of an application has a number in a [log](crate::crypto::place) of its author.
+//! GOSSIP carries a broadcast, POSITIONS says how far the sender has got in each log, and WANT asks
+//! for a part of a log. Of a large broadcast, only a list of hashes (its *manifest*) is in the log,
+//! and peers fetch its pieces with CHUNK_REQUEST.
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use super::tree::{Prefix, read_prefixes, write_prefixes};
 use super::{
-    FLOODED, FrameError, FrameFields, HEADER_LEN, MAX_BODY, MAX_DIGEST, MAX_HAS, MAX_INDICES,
-    MAX_MESSAGES, PULLED, U32_LEN, U64_LEN, list_len, read_ids, read_list, read_rest, write_ids,
-    write_numbers,
+    FrameError, FrameFields, HEADER_LEN, MAX_BODY, MAX_INDICES, U32_LEN, U64_LEN, flag, list_len,
+    read_list, read_rest, write_numbers,
 };
+use crate::MessageId;
 use crate::crypto::manifest::CHUNK;
-use crate::crypto::place::Lane;
+use crate::crypto::place::LogId;
 use crate::id::ID_LEN;
-use crate::varint::{self, Reader};
-use crate::{MessageId, PeerId};
+use crate::varint::{self, ReadError, Reader};
+
+/// How a broadcast has come to the sender of a GOSSIP frame.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Way {
+    /// The number of links that the broadcast has crossed before this one.
+    pub hops: u8,
+    /// The sum of the costs of those links. A link's cost grows with its round-trip time.
+    pub cost: u32,
+    /// When the author sent the broadcast, by the sender's clock, in milliseconds since 1970.
+    pub born_ms: u64,
+    /// Whether the receiver has asked for the broadcast with WANT.
+    pub is_fetched: bool,
+}
 
 /// GOSSIP: a broadcast.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Gossip {
-    /// The number of links that the broadcast has crossed, including this one.
-    pub hops: u8,
-    /// Why the broadcast is sent on this link.
-    pub pushed: Pushed,
-    /// At most [`MAX_HAS`] members that already have the broadcast or are being sent it.
-    pub has: Vec<Prefix>,
+    /// How the broadcast has come to the sender.
+    pub way: Way,
     /// The [envelope](crate::crypto::envelope), at most [`MAX_BODY`] bytes, not decoded yet.
     pub envelope: Arc<[u8]>,
 }
 
+impl Gossip {
+    const FLAG_FETCHED: u8 = 1;
+}
+
 impl FrameFields for Gossip {
     const KIND: u8 = 0x20;
-    const MAX_LEN: usize = HEADER_LEN + 1 + list_len(MAX_HAS, size_of::<Prefix>()) + MAX_BODY;
+    const MAX_LEN: usize = HEADER_LEN + 1 + U32_LEN + U64_LEN + MAX_BODY;
 
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self {
-            hops: reader.u8()?,
-            pushed: match flags & (FLOODED | PULLED) {
-                0 => Pushed::Tree,
-                FLOODED => Pushed::Flood,
-                PULLED => Pushed::Pulled,
-                _ => return Err(FrameError::Unknown),
+            way: Way {
+                hops: reader.u8()?,
+                cost: reader.u32()?,
+                born_ms: reader.u64()?,
+                is_fetched: flags & Self::FLAG_FETCHED != 0,
             },
-            has: read_prefixes(reader, MAX_HAS)?,
             envelope: read_rest(reader, MAX_BODY)?,
         })
     }
 
     fn flags(&self) -> u8 {
-        match self.pushed {
-            Pushed::Tree => 0,
-            Pushed::Flood => FLOODED,
-            Pushed::Pulled => PULLED,
-        }
+        flag(self.way.is_fetched, Self::FLAG_FETCHED)
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        out.push(self.hops);
-        write_prefixes(&self.has, out);
+        out.push(self.way.hops);
+        write_numbers(&[self.way.cost.into(), self.way.born_ms], out);
         out.extend_from_slice(&self.envelope);
     }
 }
 
-/// Why a broadcast is sent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Pushed {
-    /// It follows the spanning tree.
-    Tree,
-    /// It is flooded to every neighbour, so duplicates are expected.
-    Flood,
-    /// The receiver asked for it.
-    Pulled,
+/// Whether a member wants a neighbour to send it the next broadcasts of a log.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Wish {
+    /// The member has not chosen a neighbour for this log.
+    #[default]
+    Open,
+    /// The member has chosen this neighbour.
+    Send,
+    /// The member has chosen another neighbour.
+    Stop,
 }
 
-/// IHAVE: announces broadcasts.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct IHave {
-    /// At most [`MAX_MESSAGES`] broadcasts that the sender has.
-    pub ids: Vec<MessageId>,
-    /// Whether the receiver should pull the broadcasts that it lacks at once, because no other
-    /// neighbour will send them.
-    pub pull: bool,
-}
-
-impl FrameFields for IHave {
-    const KIND: u8 = 0x21;
-    const MAX_LEN: usize = HEADER_LEN + list_len(MAX_MESSAGES, ID_LEN);
-
-    fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
-        Ok(Self {
-            ids: read_ids(reader, MAX_MESSAGES)?,
-            pull: flags & PULLED != 0,
-        })
-    }
-
-    fn flags(&self) -> u8 {
-        if self.pull { PULLED } else { 0 }
-    }
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        write_ids(&self.ids, out);
-    }
-}
-
-/// GRAFT: asks for whole broadcasts on this link, which becomes eager.
+/// How far a member has got in one log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Graft;
-
-impl FrameFields for Graft {
-    const KIND: u8 = 0x22;
-    const MAX_LEN: usize = HEADER_LEN;
-
-    fn decode(_: u8, _: &mut Reader<'_>) -> Result<Self, FrameError> {
-        Ok(Self)
-    }
-
-    fn encode(&self, _: &mut Vec<u8>) {}
+pub struct Position {
+    /// The log.
+    pub log: LogId,
+    /// The member needs no broadcast up to this number.
+    pub have: u64,
+    /// How many broadcasts the member can pass on, counted back from `have`.
+    pub kept: u32,
+    /// The cost of the member's path from the author.
+    pub cost: u32,
+    /// What the member wants from the receiver.
+    pub wish: Wish,
+    /// If `kept` is 0, when the last broadcast was sent, by the member's clock. Otherwise 0.
+    pub born_ms: u64,
 }
 
-/// PRUNE: asks for announcements in place of broadcasts along this link, which becomes lazy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Prune;
+impl Position {
+    const MIN_LEN: usize = size_of::<LogId>() + 3;
+    const MAX_LEN: usize = size_of::<LogId>() + 3 * U64_LEN + U32_LEN;
 
-impl FrameFields for Prune {
-    const KIND: u8 = 0x23;
-    const MAX_LEN: usize = HEADER_LEN;
-
-    fn decode(_: u8, _: &mut Reader<'_>) -> Result<Self, FrameError> {
-        Ok(Self)
-    }
-
-    fn encode(&self, _: &mut Vec<u8>) {}
-}
-
-/// DIGEST: a summary of the broadcasts that the sender has from a time window. A neighbour compares
-/// it with its own to detect losses.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Digest {
-    /// Start of the window, by the authors' clocks: milliseconds since 1970.
-    pub from_ms: u64,
-    /// End of the window, by the authors' clocks: milliseconds since 1970.
-    pub to_ms: u64,
-    /// The number of broadcasts that the sender has from the window.
-    pub count: u32,
-    /// Exclusive or of the first 8 bytes of their ids, big-endian.
-    pub xor_hash: u64,
-    /// Whether this answers a digest that differed.
-    pub reply: bool,
-    /// The ids themselves, at most [`MAX_DIGEST`]. Only a reply has them.
-    pub ids: Vec<MessageId>,
-}
-
-impl Digest {
-    const FLAG_REPLY: u8 = 1;
-}
-
-impl FrameFields for Digest {
-    const KIND: u8 = 0x24;
-    const MAX_LEN: usize =
-        HEADER_LEN + 2 * U64_LEN + U32_LEN + size_of::<u64>() + list_len(MAX_DIGEST, ID_LEN);
-
-    fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
+        let log = LogId(u64::from_be_bytes(reader.array()?));
+        let (have, cost, both) = (reader.u64()?, reader.u32()?, reader.u64()?);
+        let kept = u32::try_from(both / 3).map_err(|_| ReadError::Number)?;
         Ok(Self {
-            from_ms: reader.u64()?,
-            to_ms: reader.u64()?,
-            count: reader.u32()?,
-            xor_hash: u64::from_be_bytes(reader.array()?),
-            reply: flags & Self::FLAG_REPLY != 0,
-            ids: read_ids(reader, MAX_DIGEST)?,
+            log,
+            have,
+            kept,
+            cost,
+            wish: match both % 3 {
+                0 => Wish::Open,
+                1 => Wish::Send,
+                _ => Wish::Stop,
+            },
+            born_ms: if kept == 0 { reader.u64()? } else { 0 },
         })
     }
 
-    fn flags(&self) -> u8 {
-        if self.reply { Self::FLAG_REPLY } else { 0 }
-    }
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        write_numbers(&[self.from_ms, self.to_ms, self.count.into()], out);
-        out.extend_from_slice(&self.xor_hash.to_be_bytes());
-        write_ids(&self.ids, out);
-    }
-}
-
-/// PULL: asks for broadcasts.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pull {
-    /// At most [`MAX_MESSAGES`] broadcasts.
-    pub ids: Vec<MessageId>,
-}
-
-impl FrameFields for Pull {
-    const KIND: u8 = 0x25;
-    const MAX_LEN: usize = HEADER_LEN + list_len(MAX_MESSAGES, ID_LEN);
-
-    fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
-        Ok(Self {
-            ids: read_ids(reader, MAX_MESSAGES)?,
-        })
-    }
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        write_ids(&self.ids, out);
-    }
-}
-
-/// MISSED: asks which ordered broadcasts the receiver has from a gap in an author's sequence
-/// numbers. The receiver answers with IHAVE.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Missed {
-    /// The author.
-    pub author: PeerId,
-    /// The author's epoch: the time at which it started, in milliseconds since 1970.
-    pub epoch: u64,
-    /// The lane that has the gap. Each lane of an author is ordered separately.
-    pub lane: Lane,
-    /// The sequence numbers before and after the gap. Both are exclusive.
-    pub between: Range<u64>,
-    /// Broadcasts that the author dated before this time are not wanted. In milliseconds
-    /// since 1970.
-    pub from_ms: u64,
-}
-
-impl Missed {
-    /// A frame with these fields.
-    #[must_use]
-    pub const fn new(
-        (author, epoch, lane): (PeerId, u64, Lane),
-        between: Range<u64>,
-        from_ms: u64,
-    ) -> Self {
-        Self {
-            author,
-            epoch,
-            lane,
-            between,
-            from_ms,
+    fn write(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.log.0.to_be_bytes());
+        let both = (u64::from(self.kept).saturating_mul(3)).saturating_add(self.wish as u64);
+        write_numbers(&[self.have, self.cost.into(), both], out);
+        if self.kept == 0 {
+            varint::write(self.born_ms, out);
         }
     }
 }
 
-impl FrameFields for Missed {
-    const KIND: u8 = 0x29;
-    const MAX_LEN: usize = HEADER_LEN + ID_LEN + U32_LEN + 4 * U64_LEN;
+/// POSITIONS: how far the sender has got in the logs that have changed since its last such frame.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Positions {
+    /// At most [`Positions::MAX`].
+    pub list: Vec<Position>,
+    /// In the first frame on a link: for how many milliseconds the sender has followed all logs.
+    pub complete_ms: Option<u64>,
+    /// The receiver should send its changed positions at once.
+    pub asks: bool,
+    /// This frame ends the answer to a WANT. Its position stops at the last broadcast of that
+    /// answer.
+    pub answers: bool,
+}
+
+impl Positions {
+    /// The most positions in one frame.
+    pub const MAX: usize = 500;
+
+    const FLAG_ASKS: u8 = 1;
+    const FLAG_ANSWERS: u8 = 2;
+    const FLAG_FIRST: u8 = 4;
+}
+
+impl FrameFields for Positions {
+    const KIND: u8 = 0x21;
+    const MAX_LEN: usize = HEADER_LEN + list_len(Self::MAX, Position::MAX_LEN) + U64_LEN;
+
+    fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
+        let has = |flag: u8| flags & flag != 0;
+        Ok(Self {
+            list: read_list(reader, Self::MAX, Position::MIN_LEN, Position::read)?,
+            complete_ms: has(Self::FLAG_FIRST).then(|| reader.u64()).transpose()?,
+            asks: has(Self::FLAG_ASKS),
+            answers: has(Self::FLAG_ANSWERS),
+        })
+    }
+
+    fn flags(&self) -> u8 {
+        flag(self.asks, Self::FLAG_ASKS)
+            | flag(self.answers, Self::FLAG_ANSWERS)
+            | flag(self.complete_ms.is_some(), Self::FLAG_FIRST)
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        varint::write(self.list.len() as u64, out);
+        for position in &self.list {
+            position.write(out);
+        }
+        write_numbers(self.complete_ms.as_slice(), out);
+    }
+}
+
+/// WANT: asks for a part of a log. The receiver sends the first broadcasts of that part which it
+/// has, and then [`Positions`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Want {
+    /// The log.
+    pub log: LogId,
+    /// The part begins after this number.
+    pub after: u64,
+    /// The number of the part's last broadcast.
+    pub through: u64,
+    /// Of the broadcasts that were sent before this time, by the receiver's clock, only the last
+    /// few are wanted. In milliseconds since 1970.
+    pub since_ms: u64,
+}
+
+impl FrameFields for Want {
+    const KIND: u8 = 0x22;
+    const MAX_LEN: usize = HEADER_LEN + size_of::<LogId>() + 3 * U64_LEN;
 
     fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self {
-            author: PeerId::new(reader.array()?),
-            epoch: reader.u64()?,
-            lane: Lane(reader.u32()?),
-            between: reader.u64()?..reader.u64()?,
-            from_ms: reader.u64()?,
+            log: LogId(u64::from_be_bytes(reader.array()?)),
+            after: reader.u64()?,
+            through: reader.u64()?,
+            since_ms: reader.u64()?,
         })
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(self.author.as_bytes());
-        let Range { start, end } = self.between;
-        write_numbers(
-            &[self.epoch, self.lane.0.into(), start, end, self.from_ms],
-            out,
-        );
+        out.extend_from_slice(&self.log.0.to_be_bytes());
+        write_numbers(&[self.after, self.through, self.since_ms], out);
     }
 }
 
@@ -325,5 +273,26 @@ impl FrameFields for Chunk {
         out.extend_from_slice(self.message.as_bytes());
         varint::write(self.index.into(), out);
         out.extend_from_slice(&self.data);
+    }
+}
+
+/// NO_CHUNKS: the sender does not have the large broadcast whose pieces were requested.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct NoChunks {
+    /// The message id of the broadcast's [manifest](crate::crypto::manifest).
+    pub message: MessageId,
+}
+
+impl FrameFields for NoChunks {
+    const KIND: u8 = 0x28;
+    const MAX_LEN: usize = HEADER_LEN + ID_LEN;
+
+    fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
+        let message = reader.message_id()?;
+        Ok(Self { message })
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(self.message.as_bytes());
     }
 }

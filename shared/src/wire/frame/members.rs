@@ -36,6 +36,9 @@ const FLAG_SPREAD: u8 = 1;
 /// A flag of MEMBERS. See [`Members::is_removal_notice`].
 const FLAG_REMOVAL_NOTICE: u8 = 2;
 
+/// A flag of MEMBERS. See [`Members::are_former`].
+const FLAG_FORMER: u8 = 4;
+
 /// MEMBERS: records, and reports of lost members.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Members {
@@ -48,6 +51,8 @@ pub struct Members {
     pub lost: Vec<Report>,
     /// The sender has removed the receiver from its list as crashed.
     pub is_removal_notice: bool,
+    /// The records are not for the list. They belong to former members, whose broadcasts follow.
+    pub are_former: bool,
 }
 
 /// Says that another member's link to this member has broken.
@@ -95,11 +100,14 @@ impl FrameFields for Members {
                 })
             })?,
             is_removal_notice: flags & FLAG_REMOVAL_NOTICE != 0,
+            are_former: flags & FLAG_FORMER != 0,
         })
     }
 
     fn flags(&self) -> u8 {
-        flag(self.is_news, FLAG_SPREAD) | flag(self.is_removal_notice, FLAG_REMOVAL_NOTICE)
+        flag(self.is_news, FLAG_SPREAD)
+            | flag(self.is_removal_notice, FLAG_REMOVAL_NOTICE)
+            | flag(self.are_former, FLAG_FORMER)
     }
 
     fn encode(&self, out: &mut Vec<u8>) {

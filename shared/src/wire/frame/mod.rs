@@ -33,10 +33,8 @@ mod tests;
 mod topology;
 mod tree;
 
-pub use absence::{Away, Clock, Hidden};
-pub use broadcast::{
-    Chunk, ChunkRequest, Digest, Gossip, Graft, IHave, Missed, Prune, Pull, Pushed,
-};
+pub use absence::{Away, Hidden};
+pub use broadcast::{Chunk, ChunkRequest, Gossip, NoChunks, Position, Positions, Want, Way, Wish};
 pub use direct::{Direct, Receipt};
 pub use extra::{Capabilities, Extra, ExtraStep, Progress};
 pub use latest::Latest;
@@ -49,7 +47,7 @@ pub use topology::{
     Beacons, Flip, FlipStep, LinkRequest, Purpose, Shuffle, ShuffleReply, Signal, SignalKind,
     Split, WalkTarget,
 };
-pub use tree::{Prefix, Summary, Tree};
+pub use tree::{Prefix, Tree};
 
 use std::sync::Arc;
 
@@ -59,23 +57,11 @@ use crate::varint::{self, ReadError, Reader};
 /// The most bytes of a signed or encrypted message: the largest payload, 64 KiB, plus its headers.
 pub const MAX_BODY: usize = (64 << 10) + 1024;
 
-/// The most addresses in the list `has` of a GOSSIP frame, which names the members that already
-/// have the broadcast.
-///
-/// With six links for each peer, this covers the neighbours of the sender and of the previous hop.
-pub(crate) const MAX_HAS: usize = 32;
-
 /// The most peer addresses in a GOODBYE or SHUFFLE frame.
 pub const MAX_PEERS: usize = 16;
 
 /// The most pieces of a large broadcast that one frame requests. They add up to 1 MiB.
 pub const MAX_INDICES: usize = 64;
-
-/// The most message ids in an IHAVE or PULL frame.
-pub const MAX_MESSAGES: usize = 64;
-
-/// The most message ids in a DIGEST frame.
-pub const MAX_DIGEST: usize = 256;
 
 /// The most beacons in a BEACONS frame. A beacon is a periodic broadcast that shows which peers
 /// were in the same mesh.
@@ -94,10 +80,8 @@ const HEADER_LEN: usize = 2;
 const U32_LEN: usize = varint::len(u32::MAX as u64);
 const U64_LEN: usize = varint::len(u64::MAX);
 
-/// A flag of GOSSIP and ROUTE: the frame is sent to every neighbour.
+/// A flag of ROUTE: the frame is sent to every neighbour.
 const FLOODED: u8 = 1;
-/// A flag. In GOSSIP, the receiver has asked for this broadcast. In IHAVE, it should ask at once.
-const PULLED: u8 = 2;
 
 /// Why a frame is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
@@ -289,28 +273,18 @@ frames! {
     Flip,
     /// 0x20: a broadcast.
     Gossip,
-    /// 0x21: broadcasts that the sender has.
-    IHave,
-    /// 0x22: asks for whole broadcasts on this link.
-    Graft,
-    /// 0x23: asks for only the ids of broadcasts on this link.
-    Prune,
-    /// 0x24: a summary of the sender's broadcasts from a time window.
-    Digest,
-    /// 0x25: asks for broadcasts.
-    Pull,
+    /// 0x21: how far the sender has got in the authors' logs.
+    Positions,
+    /// 0x22: asks for a part of a log.
+    Want,
     /// 0x26: asks for pieces of a large broadcast.
     ChunkRequest,
     /// 0x27: a piece of a large broadcast.
     Chunk,
-    /// 0x29: asks which broadcasts the receiver has from a gap in an author's sequence numbers.
-    Missed,
+    /// 0x28: the sender does not have a large broadcast.
+    NoChunks,
     /// 0x2a: the sender's position in the spanning tree for broadcasts.
     Tree,
-    /// 0x2b: broadcasts that the sender has, or asks for.
-    Summary,
-    /// 0x2c: the time on an author's clock.
-    Clock,
     /// 0x30: an encrypted direct message that is routed through the mesh.
     Route,
     /// 0x31: the receiver has decrypted a routed message.

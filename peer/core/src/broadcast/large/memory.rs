@@ -3,8 +3,7 @@
 //! A large message is fetched in pieces, and is *incomplete* until all of them have arrived. A
 //! *reader* is a neighbour that may fetch the message from us, and is *active* while it keeps
 //! fetching pieces of any message. An active reader protects the message from eviction, unless it
-//! has fallen too far behind. A message that does not fit waits in a queue, and gets a
-//! *reservation* of memory before its download starts.
+//! has fallen too far behind. A message that does not fit waits in a queue.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -14,6 +13,7 @@ use easypeers_proto::{MessageId, PeerId};
 
 use super::LargeMessages;
 use super::message::{LargeMessage, READER_IDLE_TIMEOUT, SLOW_DOWNLOAD_MS};
+use crate::broadcast::Output;
 use crate::map::Map;
 use crate::message::LinkId;
 use crate::time::Mono;
@@ -39,9 +39,6 @@ pub(super) const MAX_BYTES_PER_AUTHOR: usize = MAX_SIZE;
 /// An incomplete message may be evicted after this many timeouts in a row.
 const TIMEOUTS_UNTIL_EVICTABLE: u8 = 2;
 
-/// The most messages that are remembered as dropped while incomplete.
-pub(super) const MAX_LOST_IDS: usize = 256;
-
 /// For each reader, the bytes of our complete messages that it has not finished fetching.
 type Backlogs = Map<LinkId, usize>;
 
@@ -58,17 +55,14 @@ fn reduce_backlogs(backlogs: &mut Backlogs, held: &LargeMessage) {
 }
 
 impl LargeMessages {
-    /// The used part of the budget, including reservations for queued messages.
-    pub(super) fn bytes(&self, now: Mono) -> usize {
-        let queued = self.queue.reserved().map(|(_, size)| size);
-        self.held.bytes(now).saturating_add(queued.sum())
-    }
-
-    /// The authors and sizes of the messages that are incomplete or have a reservation.
-    fn incomplete(&self) -> impl Iterator<Item = (PeerId, usize)> {
-        let held = self.held.incomplete.values();
-        let held = held.map(|held| (held.message.origin, held.size));
-        held.chain(self.queue.reserved())
+    /// The stated bytes of an author's incomplete messages.
+    fn incomplete_bytes(&self, author: PeerId) -> usize {
+        let theirs = self
+            .held
+            .incomplete
+            .values()
+            .filter(|held| held.message.origin == author);
+        theirs.map(|held| held.size).sum()
     }
 
     /// Checks the author's limit, and evicts messages if necessary. Returns whether a message of
@@ -80,32 +74,51 @@ impl LargeMessages {
         size: usize,
         may_evict: MayEvict,
     ) -> bool {
-        let theirs = self.incomplete().filter(|(origin, _)| *origin == author);
-        let bytes: usize = theirs.map(|(_, size)| size).sum();
-        bytes.saturating_add(size) <= MAX_BYTES_PER_AUTHOR && self.free(now, size, may_evict)
+        self.incomplete_bytes(author).saturating_add(size) <= MAX_BYTES_PER_AUTHOR
+            && self.free(now, size, may_evict)
     }
 
-    /// Reserves memory for the next queued message if it fits. Returns its id and its sources.
-    pub(in crate::broadcast) fn next_queued(
-        &mut self,
-        now: Mono,
-    ) -> Option<(MessageId, Vec<LinkId>)> {
-        let mut incomplete: Map<PeerId, usize> = Map::default();
-        for (author, size) in self.incomplete() {
-            if let Some(bytes) = incomplete.get_or_insert_with(author, || 0) {
-                *bytes = bytes.saturating_add(size);
+    /// Starts the downloads of the queued messages that now fit. The author with the fewest bytes in
+    /// incomplete messages goes first, so that none takes all the memory that becomes free.
+    pub(in crate::broadcast) fn start_queued(&mut self, now: Mono, out: &mut Vec<Output>) {
+        // A download counts against the budget only as its pieces arrive.
+        let mut started = 0usize;
+        loop {
+            let mut authors: Map<PeerId, usize> = Map::default();
+            for (at, waiting) in self.queue.waiting.iter().enumerate() {
+                authors.get_or_insert_with(waiting.message.origin, || at);
             }
+            let first = authors
+                .iter()
+                .map(|(author, at)| (self.incomplete_bytes(*author), *at));
+            let Some((bytes, at)) = first.min() else {
+                return;
+            };
+            let size = self.queue.waiting.get(at).map_or(0, |waiting| waiting.size);
+            // The pieces may never come, so slow downloads are evicted for only one message.
+            let may_evict = if started == 0 {
+                Self::is_unused_or_slow
+            } else {
+                Self::is_unused
+            };
+            started = started.saturating_add(size);
+            if bytes.saturating_add(size) > MAX_BYTES_PER_AUTHOR {
+                return;
+            }
+            // An evicted download may join the queue, so the message leaves it first.
+            let next = self.queue.waiting.remove(at);
+            if !self.free(now, started, may_evict) {
+                return self.enqueue_again(at, next);
+            }
+            self.begin(now, next, out);
         }
-        let bytes = |author| incomplete.get(&author).copied().unwrap_or(0);
-        let next = self.queue.next(bytes)?;
-        // The queued message's pieces may never come, so slow downloads are evicted for only one
-        // reservation at a time.
-        let may_evict = match self.queue.reserved().next() {
-            Some(_) => Self::is_unused,
-            None => Self::is_unused_or_slow,
-        };
-        let fits = self.make_space_for_author(now, next.author, next.size, may_evict);
-        fits.then(|| (next.id, self.queue.reserve(now, &next.id)))
+    }
+
+    fn enqueue_again(&mut self, at: usize, held: LargeMessage) {
+        match self.queue.has_room(None) {
+            true => self.queue.waiting.insert(at, held),
+            false => self.give_up(&held.message),
+        }
     }
 
     /// Evicts unused or slow messages until `size` more bytes fit. Returns whether they do.
@@ -117,7 +130,7 @@ impl LargeMessages {
     /// message once it has waited too long.
     pub(in crate::broadcast) fn force_space(&mut self, now: Mono, size: usize) -> bool {
         // Only our own messages have a hop count of 0.
-        self.free(now, size, |_, _, _, held| held.hops > 0)
+        self.free(now, size, |_, _, _, held| held.way.hops > 0)
     }
 
     /// Evicts messages until `size` more bytes fit, and returns whether they do.
@@ -127,6 +140,7 @@ impl LargeMessages {
     fn free(&mut self, now: Mono, size: usize, may_evict: MayEvict) -> bool {
         loop {
             let excess = self
+                .held
                 .bytes(now)
                 .saturating_add(size)
                 .saturating_sub(MEMORY_BUDGET);
@@ -175,20 +189,8 @@ impl LargeMessages {
     /// Evicts a message. An incomplete one returns to the queue if possible, and otherwise counts
     /// as lost.
     pub(super) fn evict(&mut self, id: &MessageId) {
-        let held = self.held.get(id).filter(|held| !held.is_complete());
-        let waits = held.is_some_and(|held| {
-            let mut sources = held.sources.iter();
-            let first = sources.next();
-            let waits = first.is_some_and(|link| self.queue.push(*link, &held.message, held.size));
-            for link in sources.filter(|_| waits) {
-                self.queue.add_source(*link, id);
-            }
-            waits
-        });
-        if waits {
-            self.drop(id);
-        } else {
-            self.lose(id);
+        if let Some(held) = self.drop(id).filter(|held| !held.is_complete()) {
+            self.enqueue(*held);
         }
     }
 
@@ -236,32 +238,15 @@ impl LargeMessages {
         backlogs
     }
 
-    /// Drops a message. Returns whether it was incomplete, in which case its id is remembered so
-    /// that we accept the message again.
-    pub(super) fn drop(&mut self, id: &MessageId) -> bool {
-        self.dropped.push(*id);
-        let Some(held) = self.held.remove(id) else {
-            return false;
-        };
+    /// Removes a message, and its author's windows if it was the last one.
+    pub(super) fn drop(&mut self, id: &MessageId) -> Option<Box<LargeMessage>> {
+        let held = self.held.remove(id)?;
         let author = held.message.origin;
         if !self.held.values().any(|held| held.message.origin == author) {
             for path in self.paths.values_mut() {
                 path.windows.remove(&author);
             }
         }
-        let was_incomplete = !held.is_complete();
-        if was_incomplete {
-            self.lost.push_back(*id);
-            if self.lost.len() > MAX_LOST_IDS {
-                self.lost.pop_front();
-            }
-        }
-        was_incomplete
-    }
-
-    /// Drops a message for good, and counts it as lost if it was incomplete.
-    pub(super) fn lose(&mut self, id: &MessageId) {
-        let lost = u64::from(self.drop(id));
-        self.lost_count = self.lost_count.saturating_add(lost);
+        Some(held)
     }
 }

@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::manifest::CHUNK;
-use easypeers_proto::wire::frame::ChunkRequest;
+use easypeers_proto::wire::frame::{ChunkRequest, Way};
 
 use super::path::Path;
 use super::reader::Reader;
-use crate::broadcast::{Output, cache};
+use crate::broadcast::{Delivery, KEPT_FOR, Output};
 use crate::map::Map;
 use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::Neighbors;
@@ -26,9 +26,8 @@ pub(super) const MIN_CHARGED_BYTES: usize = CHUNK;
 /// A reader stops being *active* once it has fetched no piece of any message for this long.
 pub(super) const READER_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long a complete message is stored after a piece was last received or served. A manifest is
-/// cached equally long.
-pub(super) const COMPLETE_MESSAGE_TTL: Duration = cache::MAX_AGE;
+/// How long a complete message is stored after a piece was last received or served.
+pub(super) const COMPLETE_MESSAGE_TTL: Duration = KEPT_FOR;
 
 /// If a source sends no piece for this long, we switch to the next source.
 pub(super) const PIECE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -54,8 +53,8 @@ pub(super) enum Piece {
 #[derive(Debug)]
 pub(super) struct LargeMessage {
     pub(super) message: Arc<Signed>,
-    /// The hop count of the manifest, which is 0 for our own message.
-    pub(super) hops: u8,
+    /// How the manifest has come. The hop count of our own message is 0.
+    pub(super) way: Way,
     pub(super) size: usize,
     pub(super) pieces: Vec<Piece>,
     /// The number of pieces that we have.
@@ -79,6 +78,8 @@ pub(super) struct LargeMessage {
     pub(super) due: Mono,
     /// The number of timeouts since the last piece arrived.
     pub(super) timeouts: u8,
+    /// The first source has said that it lacks the message.
+    pub(super) is_refused: bool,
     /// When the source's speed was last checked, and how many pieces we had then.
     last_speed_check: (Mono, usize),
     /// If that check replaced the source, the number of pieces that the old source sent in its last
@@ -91,14 +92,14 @@ pub(super) struct LargeMessage {
 impl LargeMessage {
     pub(super) fn new(
         now: Mono,
-        hops: u8,
+        way: Way,
         message: &Arc<Signed>,
         size: usize,
         pieces: Vec<Piece>,
     ) -> Self {
         Self {
             message: Arc::clone(message),
-            hops,
+            way,
             size,
             pieces,
             received: 0,
@@ -110,10 +111,21 @@ impl LargeMessage {
             last_progress: now,
             due: now + PIECE_TIMEOUT,
             timeouts: 0,
+            is_refused: false,
             last_speed_check: (now, 0),
             previous_source_pieces: 0,
             was_author_asked: false,
         }
+    }
+
+    /// Begins the download again, without any piece.
+    pub(super) fn restart(&mut self, now: Mono) {
+        let pieces = std::mem::take(&mut self.pieces);
+        let sources = std::mem::take(&mut self.sources);
+        *self = Self {
+            sources,
+            ..Self::new(now, self.way, &self.message, self.size, pieces)
+        };
     }
 
     /// The bytes that the message counts against the budget: the received pieces, and those
@@ -176,7 +188,7 @@ impl LargeMessage {
 
     /// Whether this is our own message, and no neighbour has completed it yet.
     pub(super) const fn waits_for_neighbor(&self) -> bool {
-        self.hops == 0 && !self.is_confirmed
+        self.way.hops == 0 && !self.is_confirmed
     }
 
     /// When a complete message expires, or when an incomplete one is checked for a stall.
@@ -257,18 +269,13 @@ impl LargeMessage {
 
     /// Assembles the complete message for the application, and reports completion to all
     /// neighbours.
-    pub(super) fn finish(&self, neighbors: &Neighbors, out: &mut Vec<Output>) {
+    pub(super) fn finish(&self, neighbors: &Neighbors, out: &mut Vec<Output>) -> Delivery {
         let mut data = Vec::with_capacity(self.size);
         for piece in &self.pieces {
             if let Piece::Received(bytes) = piece {
                 data.extend_from_slice(bytes);
             }
         }
-        out.push(Output::DeliverLarge {
-            message: Arc::clone(&self.message),
-            hops: self.hops,
-            data,
-        });
         let complete = ChunkRequest {
             message: self.message.id,
             indices: Vec::new(),
@@ -278,6 +285,12 @@ impl LargeMessage {
             frame: complete.into(),
             class: Class::Control,
         });
+        Delivery {
+            message: Arc::clone(&self.message),
+            hops: self.way.hops,
+            born_ms: self.way.born_ms,
+            data: Some(data),
+        }
     }
 
     /// Whether this message's pieces are requested before those of another message by the same
@@ -286,11 +299,14 @@ impl LargeMessage {
     /// Messages that are delivered in order are fetched in that order. Otherwise the one with fewer
     /// pieces in flight goes first.
     pub(super) fn goes_before(&self, other: &Self) -> bool {
+        self.precedes(other) || (!other.precedes(self) && self.in_flight < other.in_flight)
+    }
+
+    /// Whether the application gets the other message only after this one.
+    pub(super) fn precedes(&self, other: &Self) -> bool {
         let (this, that) = (&self.message, &other.message);
-        if this.is_ordered() && that.is_ordered() && this.lane == that.lane {
-            this.sequence < that.sequence
-        } else {
-            self.in_flight < other.in_flight
-        }
+        this.is_ordered()
+            && (this.log, this.lane) == (that.log, that.lane)
+            && this.sequence < that.sequence
     }
 }

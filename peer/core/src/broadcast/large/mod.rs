@@ -49,14 +49,14 @@ mod reader;
 #[cfg(test)]
 mod tests;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
-use easypeers_proto::wire::frame::{Chunk, ChunkRequest, MAX_INDICES};
+use easypeers_proto::wire::frame::{Chunk, ChunkRequest, MAX_INDICES, NoChunks, Way};
 use easypeers_proto::{MessageId, PeerId};
 
-use super::{Output, distinct, send};
+use super::{Arrival, Delivery, Output, send};
 use crate::map::Map;
 use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::{Link, Neighbors};
@@ -73,6 +73,10 @@ use reader::Reader;
 
 /// A message is given up after this many timeouts in a row.
 const MAX_TIMEOUTS: u8 = 15;
+
+/// How long after a source has said that it lacks a message we turn to the next one. That counts as
+/// a timeout.
+const REFUSAL_DELAY: Duration = Duration::from_millis(300);
 
 /// Returns the flow control state of a link, and creates it if necessary.
 fn path(paths: &mut Map<LinkId, Path>, now: Mono, link: LinkId) -> Option<&mut Path> {
@@ -94,25 +98,14 @@ pub(super) fn size(chunks: &[Arc<[u8]>]) -> usize {
     chunks.len().saturating_mul(CHUNK).max(MIN_CHARGED_BYTES)
 }
 
-/// The result of receiving a manifest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Started {
-    /// The download has started.
-    Yes,
-    /// The message does not fit into memory yet, and is queued.
-    Later,
-    /// The manifest is invalid or lists only one piece, or the queue is full.
-    No,
-}
-
 /// The result of receiving a piece.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub(super) struct PieceOutcome {
     pub(super) forwarded: u64,
     pub(super) duplicate: bool,
     pub(super) rejected: bool,
-    /// The piece has completed its message.
-    pub(super) delivered: bool,
+    /// The message, if the piece has completed it.
+    pub(super) whole: Option<Delivery>,
 }
 
 /// The result of a neighbour's request for pieces.
@@ -135,12 +128,8 @@ pub(super) struct LargeMessages {
     unconfirmed: Vec<MessageId>,
     queue: Queue,
     paths: Map<LinkId, Path>,
-    /// Messages whose pieces were dropped, and whose manifests must still be removed from the
-    /// cache.
-    dropped: Vec<MessageId>,
-    /// Messages that were dropped while incomplete, oldest first. Their manifests are accepted
-    /// again.
-    lost: VecDeque<MessageId>,
+    /// The manifests of the messages that were given up, until [`Self::take_lost`] is called.
+    lost: Vec<Arc<Signed>>,
     /// The number of messages that were given up since the start.
     lost_count: u64,
 }
@@ -149,11 +138,13 @@ impl LargeMessages {
     /// Asserts that the tables are within their limits.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
-        use memory::{MAX_LOST_IDS, MEMORY_BUDGET};
+        use memory::MEMORY_BUDGET;
         // Measure in the far future, when no memory is reserved for expected pieces.
         let end = Mono::from_secs(u32::MAX.into());
-        assert!(self.bytes(end) <= MEMORY_BUDGET, "bytes of large messages");
-        assert!(self.lost.len() <= MAX_LOST_IDS, "lost messages");
+        assert!(
+            self.held.bytes(end) <= MEMORY_BUDGET,
+            "bytes of large messages"
+        );
         self.held.check();
         let waiting = self.held.iter();
         let mut waiting = waiting.filter(|(_, held)| held.waits_for_neighbor());
@@ -180,14 +171,9 @@ impl LargeMessages {
         self.lost_count
     }
 
-    /// Whether a message was dropped while incomplete, so that its manifest is accepted again.
-    pub(super) fn has_lost(&self, id: &MessageId) -> bool {
-        self.lost.contains(id)
-    }
-
-    /// Returns the messages whose pieces were dropped since the last call.
-    pub(super) fn take_dropped(&mut self) -> Vec<MessageId> {
-        std::mem::take(&mut self.dropped)
+    /// Returns the manifests of the messages that were given up since the last call.
+    pub(super) fn take_lost(&mut self) -> Vec<Arc<Signed>> {
+        std::mem::take(&mut self.lost)
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
@@ -197,8 +183,7 @@ impl LargeMessages {
 
     pub(super) fn forget_link(&mut self, now: Mono, link: LinkId) {
         self.paths.remove(&link);
-        self.queue.forget_link(link);
-        for held in self.held.values_mut() {
+        for held in self.held.values_mut().chain(&mut self.queue.waiting) {
             held.readers.remove(&link);
             if held.sources.front() == Some(&link) {
                 held.cancel_requests();
@@ -213,43 +198,69 @@ impl LargeMessages {
         self.held.incomplete.get(id).map(|held| &held.message)
     }
 
-    /// Starts or queues the download of a message whose manifest arrived on this link.
-    pub(super) fn start(
-        &mut self,
-        now: Mono,
-        link: LinkId,
-        hops: u8,
-        message: &Arc<Signed>,
-        out: &mut Vec<Output>,
-    ) -> Started {
-        let Ok(manifest) = Manifest::decode(message.payload()) else {
-            return Started::No;
+    /// Starts or queues the download of a message whose manifest has arrived.
+    pub(super) fn start(&mut self, now: Mono, arrival: &Arrival, out: &mut Vec<Output>) {
+        let Arrival { link, way, message } = arrival;
+        let manifest = Manifest::decode(message.payload());
+        // One piece needs no manifest. Such messages would be cheap for an attacker to send, and
+        // costly for us to track.
+        let Some(manifest) = manifest.ok().filter(|manifest| manifest.size() > CHUNK) else {
+            return self.give_up(message);
         };
-        self.queue.remove(&message.id);
-        if manifest.size() <= CHUNK {
-            // One piece needs no manifest. Such messages would be cheap for an attacker to send,
-            // and costly for us to track.
-            return Started::No;
-        }
-        let size = manifest.size();
-        if !self.make_space_for_author(now, message.origin, size, Self::is_unused_or_slow) {
-            let waits = self.queue.push(link, message, size);
-            return if waits { Started::Later } else { Started::No };
-        }
-        self.lost.retain(|lost| *lost != message.id);
         let pieces = vec![Piece::Missing; manifest.chunks()];
-        let mut held = LargeMessage::new(now, hops, message, size, pieces);
-        held.sources.push_back(link);
-        self.held.insert(message.id, Box::new(held));
-        self.request_pieces(now, link, message.origin, out);
-        Started::Yes
+        let mut held = LargeMessage::new(now, *way, message, manifest.size(), pieces);
+        held.sources.push_back(*link);
+        // An ordered message does not overtake earlier ones, which it would have to wait for.
+        let is_behind = self
+            .queue
+            .waiting
+            .iter()
+            .any(|waiting| waiting.precedes(&held));
+        if !is_behind
+            && self.make_space_for_author(now, message.origin, held.size, Self::is_unused_or_slow)
+        {
+            self.begin(now, held, out);
+        } else {
+            self.enqueue(held);
+        }
+    }
+
+    fn begin(&mut self, now: Mono, mut held: LargeMessage, out: &mut Vec<Output>) {
+        held.restart(now);
+        let (source, author) = (held.sources.front().copied(), held.message.origin);
+        self.held.insert(held.message.id, Box::new(held));
+        if let Some(link) = source {
+            self.request_pieces(now, link, author, out);
+        }
+    }
+
+    /// Queues a message, or gives it up if the queue is full.
+    fn enqueue(&mut self, mut held: LargeMessage) {
+        if self.queue.has_room(held.sources.front()) {
+            held.pieces.fill(Piece::Missing);
+            let at = self
+                .queue
+                .waiting
+                .iter()
+                .position(|waiting| held.precedes(waiting));
+            self.queue
+                .waiting
+                .insert(at.unwrap_or(self.queue.waiting.len()), held);
+        } else {
+            self.give_up(&held.message);
+        }
+    }
+
+    fn give_up(&mut self, message: &Arc<Signed>) {
+        self.lost.push(Arc::clone(message));
+        self.lost_count = self.lost_count.saturating_add(1);
     }
 
     /// Stores the pieces of our own message. Call [`make_space`](Self::make_space) first.
     pub(super) fn keep(&mut self, now: Mono, message: &Arc<Signed>, chunks: Vec<Arc<[u8]>>) {
         let size = size(&chunks);
         let pieces: Vec<Piece> = chunks.into_iter().map(Piece::Received).collect();
-        let mut held = LargeMessage::new(now, 0, message, size, pieces);
+        let mut held = LargeMessage::new(now, Way::default(), message, size, pieces);
         held.received = held.pieces.len();
         let complete = &self.held.complete;
         let waits = |id: &MessageId| {
@@ -269,7 +280,7 @@ impl LargeMessages {
     pub(super) fn may_publish(&self, now: Mono, size: usize) -> bool {
         let ours = self.unconfirmed.iter();
         let ours = ours.filter_map(|id| self.held.get(id));
-        let ours = ours.filter(|held| held.waits_for_neighbor());
+        let ours = ours.filter(|held| held.waits_for_neighbor() && !held.readers.is_empty());
         // An active reader may be fetching other messages first. It may also never fetch this one,
         // so the wait is bounded.
         let is_wanted = |held: &LargeMessage| held.is_wanted(now, &self.paths);
@@ -281,12 +292,6 @@ impl LargeMessages {
         bytes == 0 || bytes.saturating_add(size) <= MAX_BYTES_PER_AUTHOR
     }
 
-    /// The hop count and the manifest of a message that we are fetching or storing.
-    pub(super) fn held_manifest(&self, id: &MessageId) -> Option<(u8, &Arc<Signed>)> {
-        let held = self.held.get(id)?;
-        Some((held.hops, &held.message))
-    }
-
     /// Whether we have the complete message, and it has readers, but none of them has fetched all
     /// of it yet.
     pub(super) fn is_only_here(&self, id: &MessageId) -> bool {
@@ -294,30 +299,31 @@ impl LargeMessages {
             .is_some_and(|held| !held.is_confirmed && !held.readers.is_empty())
     }
 
-    /// Registers the neighbours to which we pushed or announced the manifest as readers.
+    /// Registers the members on these links as readers, except for the author.
     pub(super) fn add_readers(
         &mut self,
         now: Mono,
-        id: &MessageId,
-        links: impl Iterator<Item = LinkId>,
+        message: &Signed,
+        neighbors: &Neighbors,
+        links: Vec<LinkId>,
     ) {
-        if let Some(held) = self.held.get_mut(id) {
+        if let Some(held) = self.held.get_mut(&message.id) {
             for link in links {
-                if !held.readers.contains_key(&link) {
+                if neighbors.up_peer(link) != Some(message.origin) {
                     held.readers.insert(link, Reader::new(now));
                 }
             }
         }
     }
 
-    /// Adds a source to a queued message. Returns `false` if the message is not queued.
-    pub(super) fn add_queued_source(&mut self, link: LinkId, id: &MessageId) -> bool {
-        self.queue.add_source(link, id)
-    }
-
-    /// Whether a message is queued until it fits into memory.
-    pub(super) fn is_queued(&self, id: &MessageId) -> bool {
-        self.queue.contains(id)
+    /// Turns to the next source soon, because the neighbour on this link lacks the message.
+    pub(super) fn on_refusal(&mut self, now: Mono, link: LinkId, id: &MessageId) {
+        if let Some(held) = self.held.incomplete.get_mut(id)
+            && held.sources.front() == Some(&link)
+        {
+            held.is_refused = true;
+            held.due = held.due.min(now + REFUSAL_DELAY);
+        }
     }
 
     /// Adds a neighbour that sent us another copy of the manifest as a source.
@@ -328,6 +334,13 @@ impl LargeMessages {
         id: MessageId,
         out: &mut Vec<Output>,
     ) {
+        if let Some(waiting) = self
+            .queue
+            .get_mut(&id)
+            .filter(|waiting| !waiting.sources.contains(&link))
+        {
+            waiting.sources.push_back(link);
+        }
         if let Some(held) = self.held.incomplete.get_mut(&id)
             && !held.sources.contains(&link)
         {
@@ -407,8 +420,7 @@ impl LargeMessages {
         }
         let source = held.sources.front().copied();
         if held.is_complete() {
-            taken.delivered = true;
-            held.finish(neighbors, out);
+            taken.whole = Some(held.finish(neighbors, out));
             self.held.finish(&message);
         }
         if let Some(source) = source {
@@ -425,9 +437,8 @@ impl LargeMessages {
     /// link's rate limit. Each piece allows only a few such requests.
     pub(super) fn is_free_request(&self, link: LinkId, request: &ChunkRequest) -> bool {
         let Some(held) = self.held.get(&request.message) else {
-            // A neighbour reports completion to everybody, and cannot know that we do not hold the
-            // message.
-            return request.indices.is_empty();
+            // A neighbour cannot know that we do not hold the message.
+            return true;
         };
         let Some(reader) = held.readers.get(&link) else {
             return true;
@@ -455,9 +466,12 @@ impl LargeMessages {
         let mut served = RequestOutcome::default();
         let message = request.message;
         let Some(held) = self.held.get_mut(&message) else {
+            if !request.indices.is_empty() && self.queue.get_mut(&message).is_none() {
+                out.push(send(link, NoChunks { message }));
+            }
             return served;
         };
-        let ours = held.hops == 0;
+        let ours = held.way.hops == 0;
         if !held.readers.contains_key(&link) {
             held.readers.insert(link, Reader::new(now));
         }
@@ -471,7 +485,10 @@ impl LargeMessages {
             return served;
         }
         reader.on_request(held.pieces.len());
-        for &index in distinct(&request.indices) {
+        for (at, &index) in request.indices.iter().enumerate() {
+            if request.indices.iter().take(at).any(|other| *other == index) {
+                continue;
+            }
             match held.pieces.get(index as usize) {
                 Some(Piece::Received(data)) if reader.take_copy(index) => {
                     let chunk = Chunk {
@@ -564,8 +581,6 @@ impl LargeMessages {
 
     /// Switches stalled downloads to their next sources, and drops expired and failed messages.
     pub(super) fn on_timeout(&mut self, now: Mono, neighbors: &Neighbors, out: &mut Vec<Output>) {
-        let lost = self.queue.on_timeout(now) as u64;
-        self.lost_count = self.lost_count.saturating_add(lost);
         // No piece can cross a paused link, so its transfers must not time out.
         let is_paused = |link| neighbors.get(link).is_some_and(Link::is_paused);
         for (_, path) in self.paths.iter_mut().filter(|(link, _)| is_paused(**link)) {
@@ -592,8 +607,9 @@ impl LargeMessages {
             let path = source.and_then(|source| self.paths.get(&source));
             // A source that is sending pieces of other messages is only busy, and gets more time.
             let is_moving = path.is_some_and(|path| now < path.heard + PIECE_TIMEOUT);
-            let has_timed_out = held.in_flight > 0
-                && (!is_moving || now >= held.last_progress + BUSY_SOURCE_TIMEOUT);
+            let has_timed_out = std::mem::take(&mut held.is_refused)
+                || (held.in_flight > 0
+                    && (!is_moving || now >= held.last_progress + BUSY_SOURCE_TIMEOUT));
             if has_timed_out || source.is_none() {
                 held.cancel_requests();
                 held.timeouts = held.timeouts.saturating_add(1);
@@ -611,8 +627,12 @@ impl LargeMessages {
             idle.extend(held.sources.front().map(|link| (*link, author)));
         }
         for id in old {
-            self.lose(&id);
+            if let Some(held) = self.drop(&id).filter(|held| !held.is_complete()) {
+                self.give_up(&held.message);
+            }
         }
+        self.queue.last_check = now;
+        self.start_queued(now, out);
         for (link, author) in idle {
             self.request_pieces(now, link, author, out);
         }

@@ -111,7 +111,6 @@ impl Membership {
             Output::Broadcast {
                 message,
                 hops,
-                is_late,
                 data,
             } => {
                 // Only a large broadcast comes with `data`. A small one contains its payload, and
@@ -120,7 +119,7 @@ impl Membership {
                     self.bridge(&message);
                     message.payload().to_vec()
                 });
-                let message = content::broadcast(&message, hops, is_late, data);
+                let message = content::broadcast(&message, hops, data);
                 self.act(message.map_or(Action::Count(Count::Rejected), Action::Deliver));
             }
             Output::Direct(delivery) => self.deliver(content::direct(delivery)),
@@ -196,20 +195,13 @@ impl Membership {
     fn encode(&mut self, frame: Outgoing) -> Option<Arc<Vec<u8>>> {
         Some(match frame {
             Outgoing::Frame(frame) => frames::encode(&frame),
-            Outgoing::Gossip {
-                hops,
-                pushed,
-                has,
-                message,
-            } => {
+            Outgoing::Gossip { way, message } => {
                 if let Err(author) = self.io.links.signatures().check(&message) {
-                    self.peer.discard(&message.id, author);
+                    self.peer.discard(&message, author);
                     return None;
                 }
                 let gossip = Gossip {
-                    hops,
-                    pushed,
-                    has,
+                    way,
                     envelope: Arc::clone(&message.bytes),
                 };
                 frames::encode(&gossip.into())
@@ -218,7 +210,7 @@ impl Membership {
     }
 
     /// Queues a frame on these links, with the priority that `turn` gives it. Full queues drop
-    /// messages, which are counted. The mesh is told if our own broadcasts were among them.
+    /// messages, which are counted.
     pub(super) fn queue(&mut self, to: &[LinkId], frame: &Arc<Vec<u8>>, class: Class, turn: Turn) {
         let links = &self.io.links;
         let dropped = match turn {
@@ -230,11 +222,6 @@ impl Membership {
             Turn::Held => links.hold(to, frame, class),
         };
         self.io.report.count(Count::Dropped(dropped));
-        for link in to.iter().filter(|_| dropped > 0) {
-            if self.io.links.has_lost_own(*link) {
-                self.tell_mesh(Input::Dropped(*link));
-            }
-        }
     }
 
     pub(super) fn deliver(&mut self, mut message: Message) {

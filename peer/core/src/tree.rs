@@ -1,4 +1,4 @@
-//! Builds the spanning tree along which a room's broadcasts travel.
+//! Builds the spanning tree along which the broadcasts of occasional authors travel.
 //!
 //! The tree consists of the shortest paths from one member, the *root*. A member's *place* is its
 //! path from the root and the cost of that path. Each member sends its place to its neighbours in a
@@ -18,9 +18,6 @@
 //!   Parts of the room that disagree therefore send each other every broadcast.
 //! - The cost of a link never rises, so load never takes a link out of the tree.
 
-mod grafts;
-pub(crate) mod pace;
-
 use std::cmp::Reverse;
 use std::time::Duration;
 
@@ -31,7 +28,6 @@ use crate::message::{LinkId, prefix_of};
 use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::{Mono, Now};
-pub(crate) use grafts::Grafts;
 
 /// How long we wait without a path to the root before we give the root up. It leaves time for our
 /// children to find other parents.
@@ -156,8 +152,7 @@ impl Tree {
         assert!(self.ours.path.len() <= Place::MAX_PATH, "path");
     }
 
-    /// Whether this link is in the tree, so that whole broadcasts are sent along it, and not only
-    /// their ids.
+    /// Whether this link is in the tree, so that broadcasts are pushed along it.
     ///
     /// That is the case for the links to our parent and our children, and to any neighbour that is
     /// not known to be in the same tree.
@@ -170,6 +165,12 @@ impl Tree {
                     precedence(theirs).is_some() && precedence(theirs) == precedence(&self.ours);
                 !agrees || is_child || self.parent == Some(link)
             })
+    }
+
+    pub(crate) fn link_cost(&self, link: LinkId) -> u32 {
+        self.theirs
+            .get(&link)
+            .map_or(LINK_COST_BOUNDS.1, |offer| offer.link_cost)
     }
 
     pub(crate) const fn parent(&self) -> Option<LinkId> {

@@ -1,0 +1,470 @@
+//! Fetches the messages that a neighbour has and we lack, answers such requests, and reports the
+//! messages that nobody can supply.
+//!
+//! A position that is ahead of ours starts a timer, because the message may still be on its way.
+//! When the timer ends, we send WANT to that neighbour. Each log has one WANT in flight, and the
+//! neighbours take turns.
+//!
+//! Positions are not signed. A false one therefore costs a WANT and a timeout, but never makes us
+//! skip a message: `have` moves over a gap only up to a message that we have verified.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{Position, Positions, Want, Way};
+
+use super::log::{Fetch, Log};
+use super::logs::KEPT_FOR;
+use super::{Broadcast, Output, class, send};
+use crate::count::add;
+use crate::message::LinkId;
+use crate::neighbors::{Link, Neighbors};
+use crate::rate::Rate;
+use crate::time::{Mono, Now, ms};
+
+/// The rate of our WANT frames on one link. They use at most a tenth of its rate limit.
+pub(super) const WANT_RATE: Rate = Rate::new(100.0, 1000.0);
+
+/// The round trip that is assumed for a link that has not been measured yet.
+const DEFAULT_ROUND_TRIP: Duration = Duration::from_millis(150);
+
+/// How long a message may wait at each member to share a packet, at most.
+const HOP_DELAY: Duration = Duration::from_millis(40);
+
+/// The most hops of the tree that a wait allows for. A neighbour could claim a long path on
+/// purpose.
+const MAX_AWAITED_HOPS: usize = 16;
+
+/// How long a WANT waits for its next message, on top of two round trips.
+const ANSWER_MARGIN: Duration = Duration::from_millis(400);
+
+/// The longest time that a WANT waits while its link answers other ones.
+const MAX_ANSWER_TIME: Duration = Duration::from_secs(10);
+
+/// The wait before we ask a neighbour again doubles with each failure, up to this many times.
+const MAX_DOUBLINGS: u8 = 6;
+
+/// How long we prefer other neighbours to one that has failed to send what it had.
+const SHUN_TIME: Duration = Duration::from_secs(10);
+
+/// After a message was lost nearby, positions are sent and followed without delay for this long.
+const REPAIR_TIME: Duration = Duration::from_secs(2);
+
+/// How long we wait for a missing message without progress, on top of four round trips: if every
+/// neighbour has got past it and none has it, if a neighbour may still get it, and if one has it.
+const PATIENCE_IF_GONE: Duration = Duration::from_millis(500);
+const PATIENCE_IF_SOUGHT: Duration = Duration::from_secs(5);
+const PATIENCE_IF_OFFERED: Duration = Duration::from_secs(30);
+
+fn round_trip(neighbors: &Neighbors, link: LinkId) -> Duration {
+    // A single neighbour could answer probes late on purpose.
+    let longest = neighbors.median_round_trip().max(Duration::from_secs(1));
+    let known = neighbors.get(link).and_then(Link::rtt);
+    known.unwrap_or(DEFAULT_ROUND_TRIP).min(longest)
+}
+
+impl Broadcast {
+    pub(super) fn is_shunned(&self, now: Mono, link: LinkId) -> bool {
+        (self.outlets.get(&link)).is_some_and(|outlet| now < outlet.shunned_until)
+    }
+
+    /// Prefers other neighbours to this one for a while. If no other is left, we look for more.
+    fn shun(&mut self, now: Mono, link: LinkId) {
+        let was_shunned = self.is_shunned(now, link);
+        if let Some(outlet) = self.outlets.get_mut(&link) {
+            outlet.shunned_until = now + SHUN_TIME;
+        }
+        if !was_shunned
+            && self
+                .outlets
+                .values()
+                .all(|outlet| now < outlet.shunned_until)
+        {
+            self.out.push(Output::Deprived);
+        }
+    }
+
+    /// Notes that messages are being lost nearby, so that the next ones are repaired faster.
+    pub(super) fn expect_losses(&mut self, now: Mono) {
+        if !self.traffic.is_overloaded(now) && self.repairs_until <= now {
+            self.repairs_until = now + REPAIR_TIME;
+            self.hurry_positions(now);
+        }
+    }
+
+    /// How long a message that this neighbour has may still take to be pushed to us.
+    fn time_to_arrive(
+        &self,
+        now: Mono,
+        neighbors: &Neighbors,
+        log: &Log,
+        link: LinkId,
+    ) -> Duration {
+        let hop = neighbors.median_round_trip() / 2 + HOP_DELAY;
+        if now < self.relinks_until {
+            Duration::ZERO
+        } else if self.traffic.is_overloaded(now) {
+            self.traffic.delay_under_overload()
+        } else if log.path.source.is_some() {
+            hop * 2
+        } else if now < self.repairs_until {
+            hop
+        } else {
+            hop * (self.tree.distance(link).clamp(2, MAX_AWAITED_HOPS) as u32)
+        }
+    }
+
+    /// When this WANT has failed.
+    fn end_of(&self, now: Mono, neighbors: &Neighbors, fetch: Fetch) -> Mono {
+        let served_at = self.outlets.get(&fetch.link).map(|outlet| outlet.served_at);
+        let since = (served_at.unwrap_or_default()).clamp(fetch.sent, fetch.sent + MAX_ANSWER_TIME);
+        let overload = match self.traffic.is_overloaded(now) {
+            true => self.traffic.delay_under_overload(),
+            false => Duration::ZERO,
+        };
+        since + round_trip(neighbors, fetch.link) * 2 + ANSWER_MARGIN + overload
+    }
+
+    /// Does what is due for one log, and sets its next timer. Call it whenever the log or a
+    /// neighbour's position in it has changed.
+    pub(super) fn review(&mut self, clocks: Now, neighbors: &Neighbors, id: LogId) {
+        let now = clocks.mono;
+        if self.logs.get(id).is_none_or(|log| log.is_own) {
+            return;
+        }
+        while (self.logs.get(id))
+            .and_then(|log| self.end_of_patience(clocks, neighbors, id, log))
+            .is_some_and(|end| end <= now)
+        {
+            self.give_up(clocks, id);
+        }
+        self.end_fetch(now, neighbors, id);
+        self.set_timers(now, neighbors, id);
+        self.begin_fetch(clocks, neighbors, id);
+        let Some(log) = self.logs.get(id) else {
+            return;
+        };
+        let next_want = match log.fetch {
+            Some(fetch) => Some(self.end_of(now, neighbors, fetch)),
+            None => self.next_to_ask(now, log).map(|(_, due)| due),
+        };
+        let end = self.end_of_patience(clocks, neighbors, id, log);
+        let due = next_want.into_iter().chain(end).min();
+        // The application waits for a WANT only if that is likely to be answered.
+        let is_awaited = log.fetch.is_some_and(|fetch| {
+            log.remotes
+                .get(&fetch.link)
+                .is_some_and(|remote| remote.failures == 0)
+                && !self.is_shunned(now, fetch.link)
+        });
+        self.inbox.set_awaited(id, is_awaited);
+        if let Some(log) = self.logs.get_mut(id)
+            && std::mem::replace(&mut log.due, due) != due
+        {
+            self.timers.extend(due.map(|due| Reverse((due, id))));
+        }
+    }
+
+    /// Runs the timers of the logs that are due by `until`, and drops those that were replaced.
+    pub(super) fn run_timers(&mut self, clocks: Now, neighbors: &Neighbors, until: Option<Mono>) {
+        while let Some(&Reverse((due, id))) = self.timers.peek() {
+            let log = self.logs.get_mut(id).filter(|log| log.due == Some(due));
+            if log.is_some() && Some(due) > until {
+                return;
+            }
+            self.timers.pop();
+            if let Some(log) = log {
+                log.due = None;
+                self.review(clocks, neighbors, id);
+            }
+        }
+    }
+
+    /// Ends the log's WANT if it has been answered or has timed out.
+    fn end_fetch(&mut self, now: Mono, neighbors: &Neighbors, id: LogId) {
+        let Some((log, fetch)) = self.logs.get(id).and_then(|log| Some((log, log.fetch?))) else {
+            return;
+        };
+        if log.contains(fetch.through) {
+            self.settle_fetch(now, neighbors, id, true);
+        } else if now >= self.end_of(now, neighbors, fetch) {
+            self.settle_fetch(now, neighbors, id, false);
+            self.shun(now, fetch.link);
+        }
+    }
+
+    /// Forgets the log's WANT. Its neighbour is asked again after the others or, if it has failed,
+    /// after a growing wait.
+    pub(super) fn settle_fetch(
+        &mut self,
+        now: Mono,
+        neighbors: &Neighbors,
+        id: LogId,
+        is_served: bool,
+    ) {
+        if let Some(log) = self.logs.get_mut(id)
+            && let Some(Fetch { link, .. }) = log.fetch.take()
+            && let Some(remote) = log.remotes.get_mut(&link)
+        {
+            let failures = remote.failures.saturating_add(1).min(MAX_DOUBLINGS);
+            remote.failures = if is_served { 0 } else { failures };
+            let step = round_trip(neighbors, link) + ANSWER_MARGIN;
+            let wait = step * (1u32 << remote.failures).saturating_sub(1);
+            remote.overdue = remote.overdue.map(|(_, goal)| (now + wait, goal));
+        }
+    }
+
+    /// Starts a timer for each neighbour that is ahead of us, and notes since when we lack a
+    /// message.
+    fn set_timers(&mut self, now: Mono, neighbors: &Neighbors, id: LogId) {
+        let Some(log) = self.logs.get(id) else {
+            return;
+        };
+        let mut changes = Vec::new();
+        for (link, remote) in log.remotes.iter() {
+            let is_running = remote.overdue.is_some_and(|(_, goal)| goal > log.have);
+            if !is_running && (remote.have > log.have || remote.overdue.is_some()) {
+                let due = || now + self.time_to_arrive(now, neighbors, log, *link);
+                changes.push((
+                    *link,
+                    (remote.have > log.have).then(|| (due(), remote.have)),
+                ));
+            }
+        }
+        let Some(log) = self.logs.get_mut(id) else {
+            return;
+        };
+        for (link, overdue) in changes {
+            if let Some(remote) = log.remotes.get_mut(&link) {
+                remote.overdue = overdue;
+            }
+        }
+        let is_behind = log
+            .remotes
+            .values()
+            .any(|remote| remote.have > log.have.max(log.excused));
+        let lacks = is_behind || log.behind_gap().is_some();
+        log.stuck_since = lacks.then(|| log.stuck_since.unwrap_or(now));
+    }
+
+    /// The neighbour that gets the log's next WANT, and when.
+    fn next_to_ask(&self, now: Mono, log: &Log) -> Option<(LinkId, Mono)> {
+        let offers = log
+            .remotes
+            .iter()
+            .filter(|(_, remote)| log.is_offered_by(remote));
+        let times = offers.filter_map(|(link, remote)| {
+            let (due, _) = remote.overdue?;
+            let wants = self.outlets.get(link)?.wants;
+            let allowed = (!wants.has(now, WANT_RATE)).then(|| wants.next(WANT_RATE));
+            let due = due.max(allowed.unwrap_or_default());
+            // Among those that are due, prefer one that has all of the gap.
+            let rank = (
+                due.max(now),
+                self.is_shunned(now, *link),
+                remote.dropped.max(log.have),
+            );
+            Some((rank, due, *link))
+        });
+        times.min().map(|(_, due, link)| (link, due))
+    }
+
+    /// Sends a WANT if one is due. If nothing new has come by itself, the log's path is broken, and
+    /// the neighbour that has the message becomes our source.
+    fn begin_fetch(&mut self, clocks: Now, neighbors: &Neighbors, id: LogId) {
+        let (now, start) = (clocks.mono, self.logs.start(clocks));
+        let idle = self.logs.get(id).filter(|log| log.fetch.is_none());
+        let next = idle.and_then(|log| self.next_to_ask(now, log));
+        let Some((link, _)) = next.filter(|(_, due)| *due <= now) else {
+            return;
+        };
+        let is_trusted = !self.is_shunned(now, link) && now >= self.relinks_until;
+        let (Some(log), Some(outlet)) = (self.logs.get_mut(id), self.outlets.get_mut(&link)) else {
+            return;
+        };
+        outlet.wants.take(now, WANT_RATE);
+        let gap_end = log.behind_gap().map(|next| next.number().saturating_sub(1));
+        let their_ms = neighbors.wall_ms_at(clocks, link).unwrap_or(clocks.wall_ms);
+        let since_ms = their_ms.saturating_sub(clocks.wall_ms.saturating_sub(start.wanted_ms));
+        let has_begun = log.wanted_from.is_some_and(|first| first <= log.have);
+        let want = Want {
+            log: id,
+            after: log.have,
+            // A gap in a latest log may be for messages that later ones have replaced.
+            through: gap_end.filter(|_| !id.is_latest()).unwrap_or(u64::MAX),
+            since_ms: if has_begun { 0 } else { since_ms },
+        };
+        self.out.push(send(link, want));
+        let Some(remote) = log.remotes.get_mut(&link) else {
+            return;
+        };
+        remote.was_asked = true;
+        log.fetch = Some(Fetch {
+            link,
+            through: want.through.min(remote.have),
+            sent: now,
+        });
+        if gap_end.is_none() && log.path.is_stream && is_trusted {
+            let is_source = log.path.source == Some(link);
+            self.replace_source(now, id, Some(link).filter(|_| !is_source));
+            if is_source {
+                self.shun(now, link);
+            }
+        }
+    }
+
+    /// Handles the position that ends a neighbour's answer to a WANT.
+    pub(super) fn on_answer(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        link: LinkId,
+        end: &Position,
+    ) {
+        let Some(log) = self.logs.get_mut(end.log) else {
+            return;
+        };
+        let Some(fetch) = log.fetch.as_mut().filter(|fetch| fetch.link == link) else {
+            return;
+        };
+        if end.kept == 0 {
+            return self.settle_fetch(clocks.mono, neighbors, end.log, false);
+        }
+        if end.have > log.have {
+            fetch.through = end.have;
+        }
+        // What the answer has left out of a latest log was replaced.
+        let have = end.have.min(log.top());
+        if end.log.is_latest() && have > log.have {
+            log.have = have;
+            self.on_progress(clocks, end.log);
+        }
+    }
+
+    /// When we stop waiting for the messages that this log lacks.
+    fn end_of_patience(
+        &self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        id: LogId,
+        log: &Log,
+    ) -> Option<Mono> {
+        let since = log.stuck_since.filter(|_| !self.outlets.is_empty())?;
+        let is_offered = log.remotes.values().any(|remote| log.is_offered_by(remote));
+        let patience = match log.behind_gap() {
+            Some(_) if is_offered => PATIENCE_IF_OFFERED,
+            Some(next) if next.number().saturating_sub(1) <= log.excused => return Some(since),
+            Some(next) if next.previous_born_ms() < self.logs.start(clocks).promised_ms => {
+                return Some(since + neighbors.median_round_trip() * 4 + PATIENCE_IF_GONE);
+            }
+            Some(_) => {
+                let is_past = |link| {
+                    log.remotes
+                        .get(link)
+                        .is_some_and(|remote| remote.have > log.have)
+                };
+                match self.outlets.keys().all(is_past) {
+                    true => PATIENCE_IF_GONE,
+                    false => PATIENCE_IF_SOUGHT,
+                }
+            }
+            None if is_offered || id.is_latest() => return None,
+            None => {
+                self.claimed(clocks.mono, neighbors, log)?;
+                PATIENCE_IF_GONE
+            }
+        };
+        Some(since.max(self.relinks_until) + neighbors.median_round_trip() * 4 + patience)
+    }
+
+    /// The number of a message that we lack and have not reported, if we believe that it exists.
+    ///
+    /// That takes the word of two neighbours. One is enough if it is the author or our only
+    /// neighbour, or if we have just returned.
+    fn claimed(&self, now: Mono, neighbors: &Neighbors, log: &Log) -> Option<u64> {
+        let ahead = || {
+            let remotes = log.remotes.iter();
+            remotes.filter(|(_, remote)| remote.have > log.have.max(log.excused))
+        };
+        let is_credible = ahead().count() >= self.outlets.len().min(2)
+            || log.stuck_since.unwrap_or(now) < self.relinks_until
+            || ahead().any(|(link, _)| neighbors.up_peer(*link) == log.author);
+        ahead()
+            .map(|(_, remote)| remote.have)
+            .max()
+            .filter(|_| is_credible)
+    }
+
+    /// Stops waiting for the first gap of a log or, without one, for what the neighbours claim to
+    /// have had. The application is told if it should have got any of that.
+    pub(super) fn give_up(&mut self, clocks: Now, id: LogId) {
+        let start = self.logs.start(clocks);
+        let Some(log) = self.logs.get_mut(id) else {
+            return;
+        };
+        let reported = log.have.max(log.excused);
+        let (last, born_ms) = match log.behind_gap() {
+            Some(next) => (next.number().saturating_sub(1), next.previous_born_ms()),
+            None => {
+                let claims = log.remotes.values().map(|remote| remote.have);
+                (claims.max().unwrap_or(0), log.born_ms)
+            }
+        };
+        let has_begun = log.wanted_from.is_some_and(|first| first <= log.have);
+        let count = last.saturating_sub(reported);
+        if count > 0 && !id.is_latest() && (has_begun || born_ms >= start.promised_ms) {
+            // Without a proof or a beginning, we know only that at least one was for us.
+            let is_exact = has_begun && log.behind_gap().is_some();
+            self.out
+                .push(Output::Missed(log.author, if is_exact { count } else { 1 }));
+        }
+        log.excused = log.excused.max(last);
+        log.stuck_since = None;
+        if log.behind_gap().is_some() {
+            (log.have, log.dropped) = (last, last);
+            self.on_progress(clocks, id);
+        }
+    }
+
+    /// The number of bytes that we would send in answer to this WANT.
+    pub(crate) fn answer_len(&self, want: &Want) -> usize {
+        let entries = self.logs.get(want.log).map(|log| log.answer(want).0);
+        let entries = entries.unwrap_or_default().into_iter();
+        entries.map(|entry| entry.message.bytes.len()).sum()
+    }
+
+    /// Answers a WANT.
+    pub(super) fn on_want(&mut self, clocks: Now, link: LinkId, want: &Want) {
+        let Some(log) = self.logs.get_mut(want.log) else {
+            return;
+        };
+        let oldest_ms = clocks.wall_ms.saturating_sub(ms(KEPT_FOR));
+        log.trim(|_, oldest| oldest.way.born_ms < oldest_ms);
+        let (entries, through) = log.answer(want);
+        let through = if entries.is_empty() {
+            log.have
+        } else {
+            through
+        };
+        for entry in entries {
+            add(&mut self.counters.forwarded, u64::from(!log.is_own));
+            self.out.push(Output::SendGossip {
+                links: vec![link],
+                way: Way {
+                    is_fetched: true,
+                    ..entry.way
+                },
+                message: Arc::clone(&entry.message),
+                class: class(!log.is_own, entry.message.is_large()),
+            });
+        }
+        let end = Positions {
+            list: vec![log.position(want.log, link, through)],
+            answers: true,
+            ..Positions::default()
+        };
+        self.out.push(send(link, end));
+    }
+}

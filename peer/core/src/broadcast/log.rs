@@ -1,0 +1,264 @@
+//! One log of one author: the messages that we keep of it, and how far we and each neighbour have
+//! got.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use easypeers_proto::PeerId;
+use easypeers_proto::crypto::place::Order;
+use easypeers_proto::wire::frame::{Want, Way, Wish};
+
+use crate::map::Map;
+use crate::message::{LinkId, Signed};
+use crate::time::Mono;
+
+/// The bytes of bookkeeping that are counted for each message.
+const OVERHEAD_BYTES: usize = 256;
+
+/// The most messages and bytes in one answer to a WANT. It has at least one message.
+const MAX_ANSWER: (usize, usize) = (256, 128 << 10);
+
+/// The most messages and bytes from before its start that a newcomer gets of each log. It keeps
+/// them for members that are away, and the last one proves the log's position.
+const MAX_TAIL: (usize, usize) = (8, 8 << 10);
+
+/// The bytes that a message counts against a limit.
+pub(super) fn weight(message: &Signed) -> usize {
+    message.bytes.len().saturating_add(OVERHEAD_BYTES)
+}
+
+/// A message that we keep.
+#[derive(Debug, Clone)]
+pub(super) struct Entry {
+    pub(super) message: Arc<Signed>,
+    /// How the message has come to us. Its `born_ms` is by our clock.
+    pub(super) way: Way,
+    /// The application has had this latest message.
+    pub(super) is_shown: bool,
+}
+
+impl Entry {
+    pub(super) fn number(&self) -> u64 {
+        self.message.sequence
+    }
+
+    /// When the previous message of the log was sent, by our clock.
+    pub(super) fn previous_born_ms(&self) -> u64 {
+        let gap_ms = self.message.place.map_or(0, |place| place.gap_ms);
+        self.way.born_ms.saturating_sub(gap_ms)
+    }
+}
+
+/// What we know of one neighbour's part in one log.
+#[derive(Debug, Default)]
+pub(super) struct Remote {
+    /// The neighbour can send us the messages after `dropped`, through `have`.
+    pub(super) have: u64,
+    pub(super) dropped: u64,
+    /// The cost of the path from the author through this neighbour to us.
+    pub(super) cost: u32,
+    pub(super) wish: Wish,
+    /// Our position has changed since we last sent it to this neighbour.
+    pub(super) is_stale: bool,
+    /// We ask this neighbour at this time, unless we have this number by then.
+    pub(super) overdue: Option<(Mono, u64)>,
+    /// We have sent this neighbour a WANT, at any time.
+    pub(super) was_asked: bool,
+    /// How many WANT frames in a row have failed.
+    pub(super) failures: u8,
+}
+
+/// A WANT whose answer is incomplete.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Fetch {
+    pub(super) link: LinkId,
+    /// The number of the last message that we expect.
+    pub(super) through: u64,
+    pub(super) sent: Mono,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Log {
+    /// `None` until we have verified a message.
+    pub(super) author: Option<PeerId>,
+    /// We write this log.
+    pub(super) is_own: bool,
+    /// The neighbour that has named this log, while it is only hearsay.
+    pub(super) named_by: Option<LinkId>,
+    /// Sorted by number.
+    pub(super) entries: VecDeque<Entry>,
+    pub(super) bytes: usize,
+    /// Every message up to this number has arrived, or is not awaited any more.
+    pub(super) have: u64,
+    /// We can pass on the messages after this number, through `have`.
+    pub(super) dropped: u64,
+    /// The lowest number that is recent enough for the application. It gets all higher ones too.
+    pub(super) wanted_from: Option<u64>,
+    /// The application has been told that the messages up to this number are lost.
+    pub(super) excused: u64,
+    /// When the last message was sent, by our clock, and when the log last changed.
+    pub(super) born_ms: u64,
+    pub(super) changed: Mono,
+    pub(super) remotes: Map<LinkId, Remote>,
+    pub(super) path: super::paths::Path,
+    pub(super) fetch: Option<Fetch>,
+    /// Since when we have lacked a message without getting any closer to it.
+    pub(super) stuck_since: Option<Mono>,
+    /// When the log's next timer is due.
+    pub(super) due: Option<Mono>,
+}
+
+impl Log {
+    /// The index of the first entry after this number.
+    fn index_after(&self, number: u64) -> usize {
+        self.entries
+            .partition_point(|entry| entry.number() <= number)
+    }
+
+    fn index_of(&self, number: u64) -> Option<usize> {
+        let at = self.index_after(number).checked_sub(1)?;
+        (self.entries.get(at)?.number() == number).then_some(at)
+    }
+
+    /// Whether this message has arrived, or is not awaited any more.
+    pub(super) fn contains(&self, number: u64) -> bool {
+        number <= self.have || self.keeps(number)
+    }
+
+    pub(super) fn keeps(&self, number: u64) -> bool {
+        self.index_of(number).is_some()
+    }
+
+    /// The highest number that the log [contains](Self::contains).
+    pub(super) fn top(&self) -> u64 {
+        self.entries.back().map_or(0, Entry::number).max(self.have)
+    }
+
+    /// The first message behind a *gap*, which is a range of messages that we lack.
+    pub(super) fn behind_gap(&self) -> Option<&Entry> {
+        self.entries.get(self.index_after(self.have))
+    }
+
+    /// Whether this neighbour can send us a message that we lack: one in the first gap, or without
+    /// a gap any later one.
+    pub(super) fn is_offered_by(&self, remote: &Remote) -> bool {
+        let first = remote.dropped.max(self.have).saturating_add(1);
+        first <= remote.have && self.behind_gap().is_none_or(|next| first < next.number())
+    }
+
+    /// Adds a message that the log does not contain.
+    pub(super) fn insert(&mut self, now: Mono, entry: Entry) {
+        self.bytes = self.bytes.saturating_add(weight(&entry.message));
+        self.born_ms = self.born_ms.max(entry.way.born_ms);
+        self.changed = now;
+        if self.entries.is_empty() {
+            // Most logs of a large room have only one message.
+            self.entries.reserve_exact(1);
+        }
+        self.entries.insert(self.index_after(entry.number()), entry);
+    }
+
+    /// Moves `have` over the messages that have arrived, and over a gap that lies before
+    /// `wanted_ms` and before everything that the application gets.
+    pub(super) fn advance(&mut self, wanted_ms: u64) {
+        while let Some(next) = self.behind_gap() {
+            let (number, previous) = (next.number(), next.number().saturating_sub(1));
+            if previous > self.have {
+                let has_begun = self.wanted_from.is_some_and(|first| first < number);
+                if has_begun || next.previous_born_ms() >= wanted_ms {
+                    return;
+                }
+                self.dropped = previous;
+            }
+            self.have = number;
+        }
+    }
+
+    /// Removes a message.
+    pub(super) fn remove(&mut self, number: u64) {
+        let at = self.index_of(number);
+        if let Some(entry) = at.and_then(|at| self.entries.remove(at)) {
+            self.bytes = self.bytes.saturating_sub(weight(&entry.message));
+            self.dropped = self.dropped.max(number.min(self.have));
+        }
+    }
+
+    /// Removes the oldest messages for as long as `is_surplus` holds, but none behind a gap.
+    pub(super) fn trim(&mut self, is_surplus: impl Fn(usize, &Entry) -> bool) {
+        while let Some(oldest) = self.entries.front()
+            && oldest.number() <= self.have
+            && is_surplus(self.bytes, oldest)
+        {
+            self.remove(oldest.number());
+        }
+        if self.entries.len() < self.entries.capacity() / 4 {
+            self.entries.shrink_to_fit();
+        }
+    }
+
+    /// Returns whether the application should get this latest message, because it has had no newer
+    /// one with its key. If so, the older ones with that key are removed.
+    pub(super) fn show_latest(&mut self, message: &Signed) -> bool {
+        let key = |message: &Signed| (message.lane, message.place.map(|place| place.order));
+        let is_same = |entry: &Entry| key(&entry.message) == key(message);
+        let Some(at) = self.index_of(message.sequence) else {
+            return false;
+        };
+        if (self.entries.range(at..)).any(|entry| entry.is_shown && is_same(entry)) {
+            return false;
+        }
+        // A message behind a gap stays, or it would become a gap itself.
+        let last_replaced = self.have.min(message.sequence.saturating_sub(1));
+        self.entries.retain_mut(|entry| {
+            entry.is_shown |= entry.number() == message.sequence;
+            let is_replaced = entry.number() <= last_replaced && is_same(entry);
+            if is_replaced {
+                self.bytes = self.bytes.saturating_sub(weight(&entry.message));
+            }
+            !is_replaced
+        });
+        true
+    }
+
+    /// Whether the message that this one follows in its lane has arrived or is not awaited.
+    pub(super) fn has_predecessor_of(&self, message: &Signed) -> bool {
+        match message.place.map(|place| place.order) {
+            Some(Order::After(distance)) => {
+                self.contains(message.sequence.saturating_sub(distance))
+            }
+            _ => true,
+        }
+    }
+
+    /// The messages with which we answer a WANT, and the number up to which that answer is all that
+    /// we have.
+    pub(super) fn answer(&self, want: &Want) -> (Vec<&Entry>, u64) {
+        let through = want.through.min(self.have);
+        let first = self.index_after(want.after.max(self.dropped));
+        let part = self
+            .entries
+            .range(first..self.index_after(through).max(first));
+        let is_old = |entry: &&Entry| entry.way.born_ms < want.since_ms;
+        let old = part.clone().take_while(is_old).count();
+        let tail = count_within(part.clone().take(old).rev(), MAX_TAIL);
+        let rest = part.skip(old.saturating_sub(tail));
+        let count = count_within(rest.clone(), MAX_ANSWER);
+        let next = rest.clone().nth(count);
+        let through = next.map_or(through, |next| next.number().saturating_sub(1));
+        (rest.take(count).collect(), through)
+    }
+}
+
+/// How many of these messages it takes to reach one of the limits.
+fn count_within<'a>(
+    entries: impl Iterator<Item = &'a Entry>,
+    (most, most_bytes): (usize, usize),
+) -> usize {
+    let mut bytes = 0usize;
+    let fits = |entry: &&Entry| {
+        let before = bytes;
+        bytes = bytes.saturating_add(weight(&entry.message));
+        before < most_bytes
+    };
+    entries.take(most).take_while(fits).count()
+}

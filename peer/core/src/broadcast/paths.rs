@@ -1,0 +1,174 @@
+//! Chooses the links along which the messages of a log are pushed.
+//!
+//! The messages of an occasional author take the *shared paths*: the links of the room's spanning
+//! tree or, in a quiet room, all links. An author that keeps sending gets its own shortest paths,
+//! as in PIM-SM (RFC 7761). For its log, each member then names one neighbour as its *source*, and
+//! tells the others to stop. Positions carry these wishes, and the cost of each member's path.
+//!
+//! Every member sees from a message's signed header whether its author keeps sending, so all of
+//! them return to the shared paths at the same message.
+
+use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::Wish;
+
+use super::Broadcast;
+use super::log::Log;
+use crate::message::{LinkId, Signed};
+use crate::neighbors::Neighbors;
+use crate::time::Mono;
+
+/// An author keeps sending if its messages are at most this far apart.
+const MAX_STREAM_GAP_MS: u64 = 10_000;
+
+/// A path must cost this much less than the present one to replace it. A fast link costs 4.
+const MIN_SAVING: u32 = 2;
+
+/// A member with more links than this does not flood other authors' messages. Most of its
+/// neighbours have them already.
+const MAX_FLOODED_LINKS: usize = 8;
+
+/// How the messages of one log reach us.
+#[derive(Debug, Default)]
+pub(super) struct Path {
+    /// The author keeps sending.
+    pub(super) is_stream: bool,
+    pub(super) source: Option<LinkId>,
+    /// The previous source, which goes on sending until we have told the new one.
+    pub(super) former: Option<LinkId>,
+    /// The cost of the path by which the newest message came.
+    pub(super) cost: u32,
+    /// The number of the last message that cost more than the one before it. A neighbour's cost
+    /// counts only from this message on, because it may have come through us before. That prevents
+    /// loops, as in DSDV (Perkins and Bhagwat, 1994).
+    rose_at: u64,
+}
+
+impl Path {
+    /// What we want from the neighbour on this link.
+    pub(super) fn wish(&self, link: LinkId) -> Wish {
+        match self.source {
+            None => Wish::Open,
+            Some(source) if source == link || self.former == Some(link) => Wish::Send,
+            Some(_) => Wish::Stop,
+        }
+    }
+}
+
+/// Whether a message follows its predecessor soon enough to take the author's own paths. A manifest
+/// never does, because each neighbour that gets it from the author fetches all pieces from there.
+fn continues_stream(message: &Signed) -> bool {
+    let is_soon = (message.place).is_some_and(|place| place.gap_ms <= MAX_STREAM_GAP_MS);
+    is_soon && message.sequence > 1 && message.kind != Kind::Manifest
+}
+
+impl Log {
+    /// Updates the path for a message that is newer than all others. `pusher` is the link that has
+    /// brought it unrequested.
+    pub(super) fn follow(&mut self, message: &Signed, cost: u32, pusher: Option<LinkId>) {
+        let path = &mut self.path;
+        if cost > path.cost {
+            path.rose_at = message.sequence;
+        }
+        path.cost = cost;
+        path.is_stream = continues_stream(message);
+        if path.is_stream {
+            path.source = path.source.or(pusher);
+        } else {
+            (path.source, path.former) = (None, None);
+            for remote in self.remotes.values_mut() {
+                remote.wish = Wish::Open;
+            }
+        }
+    }
+}
+
+impl Broadcast {
+    /// The links along which to push a message that has come `from` a neighbour, or is our own.
+    /// With `must_flood`, a small message takes all links whatever the load.
+    pub(super) fn receivers(
+        &self,
+        now: Mono,
+        neighbors: &Neighbors,
+        message: &Signed,
+        from: Option<LinkId>,
+        must_flood: bool,
+    ) -> Vec<LinkId> {
+        let log = message.log.and_then(|id| self.logs.get(id));
+        let must_flood = must_flood || from.is_none() || message.log.is_none();
+        let may_flood = self.traffic.may_flood(now)
+            && neighbors.count() <= MAX_FLOODED_LINKS
+            && neighbors.has_direct_link();
+        let links = neighbors.mesh_links().filter(|(id, link)| {
+            // Through a tracker, a second copy is hardly faster, and the operator pays for it.
+            let floods = must_flood || (may_flood && !link.is_through_tracker());
+            let remote = log.and_then(|log| log.remotes.get(id));
+            let is_wanted = match remote.map_or(Wish::Open, |remote| remote.wish) {
+                Wish::Open => self.tree.has(*id) || (floods && !message.is_large()),
+                wish => wish == Wish::Send,
+            };
+            is_wanted
+                && Some(*id) != from
+                && !neighbors.is_run_of(*id, message.origin, message.epoch)
+                && remote.is_none_or(|remote| remote.have < message.sequence)
+        });
+        links.map(|(id, _)| id).collect()
+    }
+
+    /// Makes the neighbour on this link our source if its position shows a cheaper path.
+    pub(super) fn consider_source(&mut self, now: Mono, id: LogId, link: LinkId) {
+        let is_shunned = self.is_shunned(now, link);
+        let Some(log) = self.logs.get_mut(id) else {
+            return;
+        };
+        let path = &mut log.path;
+        let of_source = path.source.and_then(|source| log.remotes.get(&source));
+        let cost = of_source.map_or(path.cost, |source| source.cost.min(path.cost));
+        let is_cheaper = log.remotes.get(&link).is_some_and(|remote| {
+            remote.have >= path.rose_at && remote.cost.saturating_add(MIN_SAVING) <= cost
+        });
+        if is_cheaper && path.is_stream && !is_shunned && path.source != Some(link) {
+            let old = path.source.replace(link);
+            let unused = old.filter(|_| path.former.is_some());
+            path.former = path.former.or(old);
+            self.mark_stale(now, id, |other| {
+                other == link || old.is_none() || Some(other) == unused
+            });
+        }
+    }
+
+    /// Replaces a source that has failed, and tells the neighbours at once. Without a new source,
+    /// we return to the shared paths.
+    pub(super) fn replace_source(&mut self, now: Mono, id: LogId, new: Option<LinkId>) {
+        let Some(log) = self.logs.get_mut(id) else {
+            return;
+        };
+        (log.path.source, log.path.former) = (new, None);
+        self.mark_stale(now, id, |_| true);
+        for (link, outlet) in self.outlets.iter_mut() {
+            if new.is_none_or(|new| new == *link) {
+                outlet.due = Some(now);
+            }
+        }
+    }
+
+    /// Finds other sources for the logs that have come along a link which is gone.
+    pub(super) fn leave_paths(&mut self, now: Mono, link: LinkId) {
+        let mut orphans = Vec::new();
+        for (id, log) in self.logs.by_id.iter_mut() {
+            log.path.former.take_if(|former| *former == link);
+            if log.path.source == Some(link) {
+                // A neighbour that is no farther from the author than we are does not depend on us.
+                let others = log.remotes.iter().filter(|(other, remote)| {
+                    let cost = remote.cost.saturating_sub(self.tree.link_cost(**other));
+                    remote.have >= log.path.rose_at && cost < log.path.cost
+                });
+                let best = others.min_by_key(|(_, remote)| remote.cost);
+                orphans.push((*id, best.map(|(other, _)| *other)));
+            }
+        }
+        for (id, new) in orphans {
+            self.replace_source(now, id, new);
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! Tells each neighbour how far we have got in each log, and records the neighbours' positions.
+//!
+//! A new link gets all our positions, and after that only those that have changed. The links take
+//! turns, so that the number of packets does not grow with the number of links, and a member still
+//! hears from one of its neighbours soon after any loss.
+
+use std::time::Duration;
+
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{Position, Positions};
+
+use super::fetch::WANT_RATE;
+use super::log::{Log, Remote};
+use super::{Broadcast, our_time, send};
+use crate::budget::HEARSAY;
+use crate::count::add;
+use crate::message::LinkId;
+use crate::neighbors::Neighbors;
+use crate::rate::TokenBucket;
+use crate::time::{Mono, Now};
+
+/// The time between two POSITIONS frames on any links, and the same while losses are being
+/// repaired.
+const TURN: Duration = Duration::from_millis(100);
+const HURRIED_TURN: Duration = Duration::from_millis(20);
+
+/// An author gets our position at once if our last frame to it is this old. It may be about to
+/// leave, and wait for a confirmation.
+const PROMPT_AFTER: Duration = Duration::from_secs(1);
+
+/// The state of one link to a member.
+#[derive(Debug)]
+pub(super) struct Outlet {
+    /// The logs whose positions the neighbour has yet to get, and when it gets them.
+    stale: Vec<LogId>,
+    pub(super) due: Option<Mono>,
+    told_at: Option<Mono>,
+    /// Since when the neighbour has followed all logs, by our clock.
+    pub(super) complete_since_ms: Option<u64>,
+    /// How many logs we know only from this neighbour's positions.
+    pub(super) hearsay: usize,
+    /// The neighbour has failed to send messages that it had, so others are preferred until then.
+    pub(super) shunned_until: Mono,
+    /// When a message that we had asked for last arrived.
+    pub(super) served_at: Mono,
+    pub(super) wants: TokenBucket,
+}
+
+impl Log {
+    /// Our position, as the neighbour on this link gets it.
+    pub(super) fn position(&self, id: LogId, link: LinkId, have: u64) -> Position {
+        let kept = u32::try_from(have.saturating_sub(self.dropped)).unwrap_or(u32::MAX);
+        Position {
+            log: id,
+            have,
+            kept,
+            cost: self.path.cost,
+            wish: self.path.wish(link),
+            born_ms: if kept == 0 { self.born_ms } else { 0 },
+        }
+    }
+}
+
+impl Broadcast {
+    /// Sends all our positions along a new link.
+    pub(super) fn add_outlet(&mut self, clocks: Now, link: LinkId) {
+        let now = clocks.mono;
+        self.expire_logs(clocks);
+        let outlet = Outlet {
+            stale: Vec::new(),
+            due: Some(now),
+            told_at: None,
+            complete_since_ms: None,
+            hearsay: 0,
+            shunned_until: Mono::ZERO,
+            served_at: Mono::ZERO,
+            wants: TokenBucket::full(now, WANT_RATE),
+        };
+        self.outlets.insert(link, outlet);
+        let known = self.logs.by_id.iter().filter(|(_, log)| log.have > 0);
+        for id in known.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.mark_stale(now, id, |other| other == link);
+        }
+        self.tell(clocks, link);
+    }
+
+    /// Schedules our position in this log for the links that `is_concerned` selects.
+    pub(super) fn mark_stale(
+        &mut self,
+        now: Mono,
+        id: LogId,
+        is_concerned: impl Fn(LinkId) -> bool,
+    ) {
+        let turn = match now < self.repairs_until {
+            true => HURRIED_TURN,
+            false => TURN,
+        };
+        let Some(log) = self.logs.get_mut(id) else {
+            return;
+        };
+        for (link, outlet) in self.outlets.iter_mut() {
+            if is_concerned(*link)
+                && let Some(remote) = log.remotes.get_or_insert_with(*link, Remote::default)
+                && !std::mem::replace(&mut remote.is_stale, true)
+            {
+                outlet.stale.push(id);
+                if outlet.due.is_none() {
+                    self.last_turn = now.max(self.last_turn + turn);
+                    outlet.due = Some(self.last_turn);
+                }
+            }
+        }
+    }
+
+    /// Sends the waiting positions soon, because messages are being lost nearby.
+    pub(super) fn hurry_positions(&mut self, now: Mono) {
+        self.last_turn = self.last_turn.min(now);
+        for due in self
+            .outlets
+            .values_mut()
+            .filter_map(|outlet| outlet.due.as_mut())
+        {
+            self.last_turn += HURRIED_TURN;
+            *due = self.last_turn.min(*due);
+        }
+    }
+
+    /// Confirms a message to its author, who is on this link, unless we have just told it something.
+    pub(super) fn confirm_promptly(&mut self, now: Mono, link: LinkId) {
+        if let Some(outlet) = self.outlets.get_mut(&link)
+            && outlet.told_at.is_none_or(|at| now >= at + PROMPT_AFTER)
+        {
+            outlet.due = outlet.due.map(|_| now);
+        }
+    }
+
+    /// Sends the positions whose turn has come by `until`.
+    pub(super) fn tell_due(&mut self, clocks: Now, until: Mono) {
+        let is_due = |outlet: &Outlet| outlet.due.is_some_and(|due| due <= until);
+        while let Some((link, _)) = { self.outlets.iter().find(|(_, outlet)| is_due(outlet)) } {
+            self.tell(clocks, *link);
+        }
+    }
+
+    /// Sends the changed positions along one link, as far as they fit into a frame.
+    fn tell(&mut self, clocks: Now, link: LinkId) {
+        let (now, complete_since_ms) = (clocks.mono, self.complete_since_ms(clocks));
+        let Some(outlet) = self.outlets.get_mut(&link) else {
+            return;
+        };
+        let mut frame = Positions::default();
+        if outlet.told_at.replace(now).is_none() {
+            frame.complete_ms = Some(clocks.wall_ms.saturating_sub(complete_since_ms));
+        }
+        let rest = outlet
+            .stale
+            .split_off(outlet.stale.len().min(Positions::MAX));
+        outlet.due = (!rest.is_empty()).then(|| now + HURRIED_TURN);
+        let mut relieved = Vec::new();
+        for id in std::mem::replace(&mut outlet.stale, rest) {
+            if let Some(log) = self.logs.get_mut(id)
+                && let Some(remote) = log.remotes.get_mut(&link)
+            {
+                remote.is_stale = false;
+                frame.list.push(log.position(id, link, log.have));
+                let former = log.path.former.take_if(|_| log.path.source == Some(link));
+                relieved.extend(former.map(|former| (id, former)));
+            }
+        }
+        if !frame.list.is_empty() || frame.complete_ms.is_some() {
+            self.out.push(send(link, frame));
+        }
+        for (id, former) in relieved {
+            self.mark_stale(now, id, |other| other == former);
+        }
+    }
+
+    /// Handles a POSITIONS frame.
+    pub(super) fn on_positions(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        link: LinkId,
+        frame: &Positions,
+    ) {
+        let Some(outlet) = self.outlets.get_mut(&link) else {
+            return;
+        };
+        if let Some(complete_ms) = frame.complete_ms {
+            outlet.complete_since_ms = Some(clocks.wall_ms.saturating_sub(complete_ms));
+        }
+        if frame.asks {
+            self.tell(clocks, link);
+        }
+        for position in &frame.list {
+            if !self.note_position(clocks, neighbors, link, position) {
+                add(&mut self.counters.rejected, 1);
+                continue;
+            }
+            if frame.answers {
+                self.on_answer(clocks, neighbors, link, position);
+            }
+            self.confirm(clocks, neighbors, link, position.log);
+            self.consider_source(clocks.mono, position.log, link);
+            self.review(clocks, neighbors, position.log);
+        }
+    }
+
+    /// Records a neighbour's position. Returns `false` if it has named too many unknown logs.
+    fn note_position(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        link: LinkId,
+        position: &Position,
+    ) -> bool {
+        let is_new = self.logs.get(position.log).is_none();
+        let Some(outlet) = self.outlets.get_mut(&link) else {
+            return false;
+        };
+        if is_new && outlet.hearsay >= HEARSAY.per_link {
+            return false;
+        }
+        let Some(log) = self.logs.get_or_add(position.log) else {
+            return false;
+        };
+        if is_new {
+            outlet.hearsay = outlet.hearsay.saturating_add(1);
+            (log.named_by, log.changed) = (Some(link), clocks.mono);
+        }
+        if position.kept == 0 && position.have > log.top() {
+            let born_ms = our_time(clocks, neighbors, link, position.born_ms);
+            log.born_ms = log.born_ms.max(born_ms);
+        }
+        if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {
+            let dropped = position.have.saturating_sub(position.kept.into());
+            remote.have = remote.have.max(position.have);
+            remote.dropped = remote.dropped.max(dropped);
+            remote.cost = position.cost.saturating_add(self.tree.link_cost(link));
+            remote.wish = position.wish;
+        }
+        true
+    }
+}

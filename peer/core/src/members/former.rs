@@ -1,0 +1,101 @@
+//! Keeps the records of former members for as long as their broadcasts are kept.
+//!
+//! A member that fetches a missed broadcast needs its author's record, which says who the author's
+//! user is and whether it may write. So a neighbour that sends such a broadcast first *introduces*
+//! the author, with a record that is not put on the list.
+
+use std::sync::Arc;
+
+use easypeers_proto::PeerId;
+use easypeers_proto::crypto::record::Record;
+use easypeers_proto::wire::frame::{self, MAX_MEMBERS};
+
+use crate::broadcast::KEPT_FOR;
+use crate::map::Map;
+use crate::message::LinkId;
+use crate::time::Mono;
+
+/// The most links that are remembered as having been sent a record.
+const MAX_TOLD: usize = 8;
+
+#[derive(Debug)]
+struct Entry {
+    record: Arc<Record>,
+    until: Mono,
+    /// The member has vanished without a goodbye.
+    may_return: bool,
+    /// A neighbour has introduced the member, so no `join` is to be expected.
+    is_introduced: bool,
+    told: Vec<LinkId>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Former(Map<PeerId, Entry>);
+
+impl Former {
+    pub(super) fn get(&self, address: PeerId) -> Option<&Arc<Record>> {
+        self.0.get(&address).map(|entry| &entry.record)
+    }
+
+    pub(crate) fn is_introduced(&self, address: PeerId) -> bool {
+        self.0
+            .get(&address)
+            .is_some_and(|entry| entry.is_introduced)
+    }
+
+    /// The members that have recently vanished without a goodbye. Some may have returned.
+    pub(crate) fn absent(&self, now: Mono) -> impl Iterator<Item = PeerId> {
+        let absent = self
+            .0
+            .iter()
+            .filter(move |(_, entry)| entry.may_return && now < entry.until);
+        absent.map(|(address, _)| *address)
+    }
+
+    /// Keeps the record of a member that has left the list.
+    pub(crate) fn add(&mut self, now: Mono, record: &Arc<Record>, may_return: bool) {
+        self.0.retain(|_, entry| now < entry.until);
+        if self.0.len() < MAX_MEMBERS {
+            let entry = Entry {
+                record: Arc::clone(record),
+                until: now + KEPT_FOR,
+                may_return,
+                is_introduced: false,
+                told: Vec::new(),
+            };
+            self.0.insert(record.address(), entry);
+        }
+    }
+
+    /// Keeps a verified record that a neighbour has introduced, unless we have a newer one.
+    pub(super) fn on_introduced(&mut self, now: Mono, record: &Arc<Record>) {
+        if self
+            .get(record.address())
+            .is_none_or(|known| known.incarnation() < record.incarnation())
+        {
+            self.add(now, record, false);
+        }
+        if let Some(entry) = self.0.get_mut(&record.address()) {
+            entry.is_introduced = true;
+        }
+    }
+
+    /// The frame that introduces this author, unless the link has had it or we lack the record.
+    pub(crate) fn introduce(&mut self, link: LinkId, author: PeerId) -> Option<frame::Members> {
+        let entry = self
+            .0
+            .get_mut(&author)
+            .filter(|entry| !entry.told.contains(&link))?;
+        entry.told.insert(0, link);
+        entry.told.truncate(MAX_TOLD);
+        Some(frame::Members {
+            records: vec![Arc::clone(&entry.record)],
+            are_former: true,
+            ..frame::Members::default()
+        })
+    }
+
+    pub(super) fn retain(&mut self, mut stays: impl FnMut(&Record) -> bool) {
+        self.0.retain(|_, entry| stays(&entry.record));
+    }
+}
