@@ -9,7 +9,7 @@ use crate::crypto::envelope::{Content, Draft, Envelope, Kind, Recipient, bridged
 use crate::crypto::manifest::{CHUNK, Manifest};
 use crate::crypto::part::Part;
 use crate::crypto::pass::UserMark;
-use crate::crypto::place::{Lane, Place};
+use crate::crypto::place::{Lane, Order, Place};
 use crate::crypto::{Identity, Secret, TopicKey, hmac_sha256, seal};
 use crate::wire::description::Hello;
 use crate::wire::frame::{Auth, Frame};
@@ -159,6 +159,11 @@ fn envelopes() {
             Kind::Lookup,
         ];
         let number = |field: &str| case[field].as_u64().unwrap();
+        let order = match (case.get("distance"), case.get("latest")) {
+            (Some(_), _) => Some(Order::After(number("distance"))),
+            (_, Some(_)) => Some(Order::Latest(number("latest") as u32)),
+            _ => None,
+        };
         let draft = Draft {
             kind: kinds[number("kind") as usize],
             content: [Content::Text, Content::Binary][number("content") as usize],
@@ -171,14 +176,11 @@ fn envelopes() {
                 address: text(address).parse().unwrap(),
                 behind: number("behind"),
             }),
-            place: match (case.get("distance"), case.get("latest")) {
-                (Some(_), _) => Some(Place::Ordered {
-                    distance: number("distance"),
-                    age_ms: number("age_ms"),
-                }),
-                (_, Some(_)) => Some(Place::Latest(number("latest") as u32)),
-                _ => None,
-            },
+            place: order.map(|order| Place {
+                gap_ms: number("gap_ms"),
+                ahead_ms: number("ahead_ms"),
+                order,
+            }),
             payload: &payload,
         };
         let envelope = bytes(&case["envelope"]);
@@ -186,6 +188,10 @@ fn envelopes() {
         let read = Envelope::decode(&envelope).unwrap();
         assert_eq!(read.verify(), Ok(()), "{name}");
         assert_eq!(read.id().to_string(), text(&case["id"]), "{name}");
+        if let Some(place) = draft.place {
+            let log = place.log(alice.address(), draft.epoch);
+            assert_eq!(log.0.to_be_bytes()[..], bytes(&case["log"]), "{name}");
+        }
         match draft.kind {
             Kind::Manifest => {
                 let whole: Vec<u8> = (0..CHUNK + 100).map(|at| (at * 7) as u8).collect();

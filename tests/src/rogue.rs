@@ -44,7 +44,6 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// A hostile member with one neighbour.
 pub struct Rogue {
     neighbor: PublicKeys,
-    role: Role,
     frames: Frames,
     wire: Wire,
     sender: LinkSender,
@@ -183,8 +182,7 @@ fn member(sdp: &str) -> Hello {
 
 impl Rogue {
     /// Joins a topic through a tracker and becomes the neighbour of a member: of one that answers
-    /// its offer, or of one whose offer it answers. Only the second kind of neighbour asks it what
-    /// messages it has.
+    /// its offer, or of one whose offer it answers.
     ///
     /// # Panics
     /// When no member admits it in time.
@@ -254,7 +252,6 @@ impl Rogue {
         Self {
             frames: Frames::new(identity, neighbor, nobody),
             neighbor,
-            role,
             wire,
             sender,
             _tracker: seeker.client,
@@ -289,9 +286,8 @@ impl Rogue {
         let each = self.frames.each(&mut self.wire.heard);
         each.iter().for_each(|frame| self.wire.reply(frame));
         let mut again = Instant::now() + RETRY_INTERVAL;
-        let expects_digest = self.role == Role::Answerer;
         let deadline = tokio::time::timeout(DEADLINE, async {
-            while !self.wire.heard.effects.are_all(expects_digest) {
+            while !self.wire.heard.effects.are_all() {
                 self.flush().await;
                 let read = tokio::time::timeout_at(again, self.wire.read());
                 if let Ok(read) = read.await {

@@ -406,6 +406,7 @@ mod tests {
     use std::time::Duration;
 
     use easypeers_proto::crypto::Identity;
+    use easypeers_proto::crypto::place::LogId;
     use easypeers_proto::wire::frame::{RouteError, Sealed};
     use easypeers_proto::{MessageId, PeerId};
 
@@ -455,14 +456,17 @@ mod tests {
     /// A neighbour may have missed any number of messages, and cannot know how large they are.
     #[test]
     fn who_asks_for_many_messages_is_not_to_blame() {
-        let pull = Frame::from(Pull {
-            ids: vec![MessageId::new([1; 20])],
+        let want = Frame::from(Want {
+            log: LogId(2),
+            after: 0,
+            through: 1,
+            since_ms: 0,
         });
         let mut budget = Budget::new();
         budget.add_link(Mono::ZERO, LinkId(1));
         let mut charge = |at: u64, answer| {
             let now = Duration::from_millis(at * 10);
-            budget.charge(now, LinkId(1), &pull, answer)
+            budget.charge(now, LinkId(1), &want, answer)
         };
         let verdicts: Vec<_> = (0..3000).map(|at| charge(at, 16 << 10)).collect();
         assert!(!verdicts.contains(&Verdict::Overdrawn));

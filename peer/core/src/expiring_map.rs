@@ -213,11 +213,6 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
         self.entries.len() >= self.capacity as usize
     }
 
-    /// How many entries it has, including expired ones that are not removed yet.
-    pub(crate) fn len(&self) -> usize {
-        self.entries.len()
-    }
-
     /// Removes expired entries.
     pub fn expire(&mut self, now: Mono) {
         self.expire_unless(now, |_| false);
@@ -242,18 +237,6 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
                 self.build_index();
             }
         }
-    }
-
-    /// Removes the oldest entry and returns its value.
-    pub(crate) fn pop_oldest(&mut self) -> Option<V> {
-        self.drop_oldest().map(|oldest| oldest.value)
-    }
-
-    /// Removes the oldest entry if it has expired, and returns its value.
-    pub(crate) fn pop_expired(&mut self, now: Mono) -> Option<V> {
-        let oldest = self.entries.front()?;
-        let expired = self.has_expired(now, oldest);
-        expired.then(|| self.pop_oldest())?
     }
 
     fn has_expired(&self, now: Mono, entry: &Entry<K, V>) -> bool {

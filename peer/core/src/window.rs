@@ -46,19 +46,6 @@ impl<const WORDS: usize> Window<WORDS> {
         Some(word & 1 << (age % 64) != 0)
     }
 
-    /// Whether the window can hold this number without forgetting any number that it has recorded.
-    fn has_room(&self, sequence: u64) -> bool {
-        let ages = (0u64..).zip(&self.seen).filter_map(|(at, word)| {
-            let bit = word.checked_ilog2()?;
-            Some(at.saturating_mul(64).saturating_add(bit.into()))
-        });
-        let lowest = ages.last().map(|age| self.highest.saturating_sub(age));
-        lowest.is_none_or(|lowest| {
-            let (low, high) = (lowest.min(sequence), self.highest.max(sequence));
-            high.saturating_sub(low) < Self::WIDTH
-        })
-    }
-
     fn shift(&mut self, by: u64) {
         if by >= Self::WIDTH {
             self.seen = [0; WORDS];
@@ -78,59 +65,6 @@ impl<const WORDS: usize> Window<WORDS> {
     }
 }
 
-type Few = Window<3>;
-type Many = Window<64>;
-
-/// A [`Window`] of 4,096 messages that saves memory for authors that send little. It starts with
-/// room for 192 messages, and grows only when it needs more.
-#[derive(Debug)]
-pub(crate) enum LongWindow {
-    /// The small window, which is used as long as it holds every number that was recorded.
-    Few(Few),
-    Many(Box<Many>),
-}
-
-impl LongWindow {
-    pub(crate) const WIDTH: u64 = Many::WIDTH;
-
-    pub(crate) const fn new() -> Self {
-        Self::Few(Window {
-            highest: 0,
-            seen: [0; 3],
-        })
-    }
-
-    /// As [`Window::note`].
-    pub(crate) fn note(&mut self, sequence: u64) {
-        match self {
-            Self::Few(few) if few.has_room(sequence) => few.note(sequence),
-            Self::Few(few) => {
-                let mut many = Box::new(Window {
-                    highest: few.highest,
-                    seen: [0; 64],
-                });
-                for (word, known) in many.seen.iter_mut().zip(few.seen) {
-                    *word = known;
-                }
-                many.note(sequence);
-                *self = Self::Many(many);
-            }
-            Self::Many(many) => many.note(sequence),
-        }
-    }
-
-    /// As [`Window::has`].
-    pub(crate) fn has(&self, sequence: u64) -> Option<bool> {
-        match self {
-            Self::Few(few) => few.has(sequence).or_else(|| {
-                let age = few.highest.saturating_sub(sequence);
-                (age < Self::WIDTH).then_some(false)
-            }),
-            Self::Many(many) => many.has(sequence),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -138,24 +72,6 @@ mod tests {
     use super::*;
 
     proptest! {
-        #[test]
-        fn a_long_window_is_one_of_4096_messages(
-            sequences in proptest::collection::vec((any::<bool>(), 0u64..9000), 0..60),
-        ) {
-            let (mut window, mut long) = (Many::default(), LongWindow::new());
-            for (is_near, sequence) in sequences {
-                let sequence = if is_near { 4400 + sequence % 300 } else { sequence };
-                for near in sequence.saturating_sub(1)..sequence + 2 {
-                    prop_assert_eq!(long.has(near), window.has(near));
-                }
-                long.note(sequence);
-                window.note(sequence);
-            }
-            for sequence in 0..9100 {
-                prop_assert_eq!(long.has(sequence), window.has(sequence));
-            }
-        }
-
         /// As a set of all sequences, but for those that are too old.
         #[test]
         fn each_number_once(sequences in proptest::collection::vec(0u64..900, 0..400)) {
@@ -170,18 +86,6 @@ mod tests {
                 prop_assert_eq!(window.has(sequence), (!too_old).then_some(true));
             }
         }
-    }
-
-    #[test]
-    fn who_says_little_takes_little_memory() {
-        let mut window = LongWindow::new();
-        for sequence in 9000..9192 {
-            window.note(sequence);
-            assert!(matches!(window, LongWindow::Few(_)), "{sequence}");
-        }
-        window.note(9192);
-        assert!(matches!(window, LongWindow::Many(_)));
-        assert_eq!(size_of::<LongWindow>(), 40);
     }
 
     #[test]

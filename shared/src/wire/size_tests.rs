@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::frame::{Frame, Gossip, MAX_RECORDS, Members, Pushed};
+use super::frame::{Frame, Gossip, MAX_RECORDS, Members, Way};
 use super::stream::write_extended;
 use crate::crypto::Identity;
 use crate::crypto::envelope::tests::draft;
@@ -17,9 +17,12 @@ fn a_short_text_is_cheap() {
     let envelope = draft(b"hello, world").sign(&identity);
     let mut frame = Vec::new();
     Frame::from(Gossip {
-        hops: 3,
-        pushed: Pushed::Flood,
-        has: vec![[1; 4]; 6],
+        way: Way {
+            hops: 3,
+            cost: 12,
+            born_ms: 1_800_000_000_000,
+            is_fetched: false,
+        },
         envelope: envelope.into(),
     })
     .encode(&mut frame);

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, Kind, Recipient};
+use easypeers_proto::crypto::envelope::{Content, Draft, Kind, Recipient};
+use easypeers_proto::crypto::place::{LogId, Place};
 use easypeers_proto::crypto::seal::{seal, sealed_id};
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::wire::description::{Hello, PeerKind};
 use easypeers_proto::wire::frame::{
-    Beacons, ChunkRequest, Flip, FlipStep, Frame, Gossip, IHave, LinkRequest, MAX_INDICES,
-    MAX_MESSAGES, Pull, Purpose, Pushed, Route, Sealed, Signal, SignalKind, Split, WalkTarget, Who,
+    Beacons, ChunkRequest, Flip, FlipStep, Frame, Gossip, LinkRequest, MAX_INDICES, Position,
+    Positions, Purpose, Route, Sealed, Signal, SignalKind, Split, WalkTarget, Want, Way, Who, Wish,
 };
 use easypeers_proto::{MessageId, PeerId};
 use rand::RngExt;
@@ -23,6 +24,9 @@ const HOP_LIMIT: u8 = 64;
 const MESSAGES_PER_ANNOUNCEMENT: usize = 8;
 const MAX_KEPT_MESSAGES: usize = 1024;
 
+/// How many logs that do not exist are named in one frame.
+const INVENTED_LOGS: usize = 64;
+
 /// Makes frames for one neighbour.
 pub(super) struct Frames {
     identity: Arc<Identity>,
@@ -31,19 +35,22 @@ pub(super) struct Frames {
     nobody: String,
     /// A message for the neighbour that it may deliver once.
     sealed: Arc<Sealed>,
-    /// The number of our last broadcast.
+    /// When our log began, and the number of its last broadcast.
+    epoch: u64,
     sequence: u64,
 }
 
 impl Frames {
     pub(super) fn new(identity: Arc<Identity>, neighbor: PublicKeys, nobody: String) -> Self {
+        let epoch = now_ms();
         let draft = Draft {
             kind: Kind::Direct,
+            place: None,
             recipient: Some(Recipient {
                 address: neighbor.address(),
                 behind: 0,
             }),
-            ..draft(1, b"once")
+            ..draft((epoch, 1), b"once")
         };
         let (me, ephemeral) = (identity.address(), rand::rng().random());
         let body = seal(&draft.sign(&identity), me, &neighbor, &ephemeral);
@@ -59,6 +66,7 @@ impl Frames {
             neighbor,
             nobody,
             sealed,
+            epoch,
             sequence: 0,
         }
     }
@@ -71,7 +79,7 @@ impl Frames {
     /// they cost most.
     pub(super) fn each(&mut self, heard: &mut Heard) -> Vec<Frame> {
         let (me, neighbor) = (self.address(), self.neighbor.address());
-        let (recorded, old) = heard.broadcast.clone().expect("heard before");
+        let ((log, number), old) = heard.broadcast.clone().expect("heard before");
         let stranger = Identity::from_seed(&rand::rng().random());
         vec![
             self.route(Arc::clone(&self.sealed), false),
@@ -85,14 +93,19 @@ impl Frames {
                 hop_limit: HOP_LIMIT,
             }
             .into(),
-            IHave {
-                ids: invented(MAX_MESSAGES),
-                pull: false,
+            Positions {
+                list: (0..INVENTED_LOGS)
+                    .map(|_| position(LogId(rand::rng().random()), 1))
+                    .collect(),
+                ..Positions::default()
             }
             .into(),
             self.offer_messages(heard),
-            Pull {
-                ids: vec![recorded; MAX_MESSAGES],
+            Want {
+                log,
+                after: number - 1,
+                through: number,
+                since_ms: 0,
             }
             .into(),
             ChunkRequest {
@@ -100,9 +113,12 @@ impl Frames {
                 indices: vec![0; MAX_INDICES],
             }
             .into(),
-            gossip(old, Pushed::Flood),
-            gossip(draft(1, b"noise").sign(&stranger).into(), Pushed::Flood),
-            gossip(self.broadcast(), Pushed::Flood),
+            gossip(old, false),
+            gossip(
+                draft((self.epoch, 1), b"noise").sign(&stranger).into(),
+                false,
+            ),
+            gossip(self.broadcast(), false),
             Beacons {
                 beacons: vec![(now_ms() / 60_000 - 1, message())],
             }
@@ -153,24 +169,28 @@ impl Frames {
         .into()
     }
 
-    /// Announces new messages that the neighbour is to ask for at once.
+    /// Writes new messages, and sends only our position, so that the neighbour asks for them.
     fn offer_messages(&mut self, heard: &mut Heard) -> Frame {
         if heard.offered.len() >= MAX_KEPT_MESSAGES {
             heard.offered.clear();
         }
-        let new = (0..MESSAGES_PER_ANNOUNCEMENT).map(|_| {
+        let log = LogId::new(self.address(), self.epoch, false);
+        for _ in 0..MESSAGES_PER_ANNOUNCEMENT {
             let envelope = self.broadcast();
-            let id = Envelope::decode(&envelope).expect("our own").id();
-            heard.offered.insert(id, envelope);
-            id
-        });
-        let ids = new.collect();
-        IHave { ids, pull: true }.into()
+            heard.offered.insert((log, self.sequence), envelope);
+        }
+        Positions {
+            list: vec![position(log, self.sequence)],
+            ..Positions::default()
+        }
+        .into()
     }
 
     fn broadcast(&mut self) -> Arc<[u8]> {
         self.sequence += 1;
-        draft(self.sequence, b"noise").sign(&self.identity).into()
+        draft((self.epoch, self.sequence), b"noise")
+            .sign(&self.identity)
+            .into()
     }
 
     fn route(&self, sealed: Arc<Sealed>, flood: bool) -> Frame {
@@ -184,13 +204,23 @@ impl Frames {
     }
 }
 
-fn draft(sequence: u64, payload: &[u8]) -> Draft<'_> {
-    let now_ms = now_ms();
-    // The epoch is not newer than what was signed before.
-    let numbers = (now_ms - now_ms % 3_600_000, sequence);
+fn draft(numbers: (u64, u64), payload: &[u8]) -> Draft<'_> {
     Draft {
         content: Content::Text,
-        ..Draft::new(Kind::Broadcast, numbers, now_ms, payload)
+        place: Some(Place::FIRST),
+        ..Draft::new(Kind::Broadcast, numbers, now_ms(), payload)
+    }
+}
+
+/// Claims that we have all messages of a log up to this number.
+fn position(log: LogId, have: u64) -> Position {
+    Position {
+        log,
+        have,
+        kept: u32::try_from(have).unwrap_or(u32::MAX),
+        cost: 0,
+        wish: Wish::Open,
+        born_ms: 0,
     }
 }
 
@@ -212,14 +242,13 @@ fn split() -> Frame {
     .into()
 }
 
-pub(super) fn gossip(envelope: Arc<[u8]>, pushed: Pushed) -> Frame {
-    Gossip {
-        hops: 0,
-        pushed,
-        has: Vec::new(),
-        envelope,
-    }
-    .into()
+pub(super) fn gossip(envelope: Arc<[u8]>, is_fetched: bool) -> Frame {
+    let way = Way {
+        born_ms: now_ms(),
+        is_fetched,
+        ..Way::default()
+    };
+    Gossip { way, envelope }.into()
 }
 
 fn peer() -> PeerId {
@@ -228,8 +257,4 @@ fn peer() -> PeerId {
 
 fn message() -> MessageId {
     MessageId::new(rand::rng().random())
-}
-
-pub(super) fn invented(count: usize) -> Vec<MessageId> {
-    (0..count).map(|_| message()).collect()
 }

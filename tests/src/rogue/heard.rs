@@ -1,18 +1,17 @@
-//! What a rogue hears: messages to repeat, questions that it answers with lies, and what its
+//! What a rogue hears: messages to repeat, requests for its own messages, and what its
 //! neighbour did because of the attack.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use easypeers::link::{LinkEvent, LinkReceiver};
 use easypeers_core::session::{Session, SessionEvent};
 use easypeers_proto::crypto::envelope::{Envelope, Kind};
-use easypeers_proto::wire::frame::{
-    Digest, Frame, GoodbyeReason, Gossip, MAX_DIGEST, Pong, Pull, Pushed, SignalKind,
-};
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::{Frame, GoodbyeReason, Gossip, Pong, SignalKind, Want};
 use easypeers_proto::{MessageId, PeerId};
 
-use super::frames::{gossip, invented};
+use super::frames::gossip;
 use super::{now_ms, write};
 
 /// What the neighbour did because of the attack, by how often.
@@ -32,8 +31,6 @@ pub(super) struct Effects {
     pieces: u64,
     /// The neighbour acknowledged our sealed message, which is repeated from then on.
     receipts: u64,
-    /// The neighbour asked what messages we have, and got names that we made up.
-    digests: u64,
 }
 
 impl Effects {
@@ -46,7 +43,7 @@ impl Effects {
     }
 
     /// Whether each kind of attack had its effect.
-    pub(super) const fn are_all(&self, expects_digest: bool) -> bool {
+    pub(super) const fn are_all(&self) -> bool {
         self.answers > 0
             && self.invitations > 0
             && self.misled > 0
@@ -54,19 +51,21 @@ impl Effects {
             && self.copies > 0
             && self.pieces > 0
             && self.receipts > 0
-            && (self.digests > 0 || !expects_digest)
     }
 }
+
+/// A message's log, and its number there.
+type Address = (LogId, u64);
 
 /// What is known from the neighbour.
 #[derive(Debug, Default)]
 pub(super) struct Heard {
     /// A broadcast of another member.
-    pub(super) broadcast: Option<(MessageId, Arc<[u8]>)>,
+    pub(super) broadcast: Option<(Address, Arc<[u8]>)>,
     /// A large one.
     pub(super) manifest: Option<MessageId>,
     /// Our messages that the neighbour is made to ask for.
-    pub(super) offered: HashMap<MessageId, Arc<[u8]>>,
+    pub(super) offered: BTreeMap<Address, Arc<[u8]>>,
     pub(super) effects: Effects,
 }
 
@@ -80,17 +79,21 @@ impl Heard {
         let Ok(envelope) = Envelope::decode(&gossip.envelope) else {
             return;
         };
-        let id = envelope.id();
-        match envelope.draft().kind {
-            Kind::Manifest => self.manifest = Some(id),
+        let draft = envelope.draft();
+        let Some(place) = draft.place else {
+            return;
+        };
+        let address = (place.log(envelope.from(), draft.epoch), draft.sequence);
+        match draft.kind {
+            Kind::Manifest => self.manifest = Some(envelope.id()),
             Kind::Broadcast if envelope.from() != me => {
                 // The first one is kept: the older it is, the sooner it is forgotten elsewhere.
                 match &self.broadcast {
                     Some((known, _)) => {
-                        let again = *known == id && gossip.pushed == Pushed::Pulled;
+                        let again = *known == address && gossip.way.is_fetched;
                         self.effects.copies += u64::from(again);
                     }
-                    None => self.broadcast = Some((id, gossip.envelope)),
+                    None => self.broadcast = Some((address, gossip.envelope)),
                 }
             }
             _ => {}
@@ -112,32 +115,28 @@ impl Heard {
                 return vec![pong.into()];
             }
             Frame::Gossip(gossip) => self.on_gossip(me, gossip),
-            // A new neighbour is told of broadcasts before it is sent any.
-            Frame::IHave(have) if !is_complete => {
-                return vec![Pull { ids: have.ids }.into()];
+            // Earlier broadcasts are sent only on request.
+            Frame::Positions(positions) if !is_complete && !positions.answers => {
+                let wants = positions.list.iter().map(|position| Want {
+                    log: position.log,
+                    after: 0,
+                    through: position.have,
+                    since_ms: 0,
+                });
+                return wants.map(Frame::from).collect();
             }
             Frame::Signal(signal) => match signal.kind {
                 SignalKind::Answer => effects.answers += 1,
                 SignalKind::Offer => effects.invitations += 1,
                 SignalKind::Refusal => {}
             },
-            Frame::Pull(pull) => {
-                let asked = pull.ids.len() as u64;
-                let ours = pull.ids.iter().filter_map(|id| self.offered.remove(id));
-                let ours: Vec<_> = ours.map(|ours| gossip(ours, Pushed::Pulled)).collect();
+            Frame::Want(want) => {
+                let part = (want.log, want.after + 1)..=(want.log, want.through);
+                let ours = self.offered.extract_if(part, |_, _| true);
+                let ours: Vec<_> = ours.map(|(_, ours)| gossip(ours, true)).collect();
                 effects.served += ours.len() as u64;
-                effects.misled += asked - ours.len() as u64;
+                effects.misled += u64::from(ours.is_empty());
                 return ours;
-            }
-            // An empty window needs no answer.
-            Frame::Digest(question) if !question.reply && question.from_ms < question.to_ms => {
-                effects.digests += 1;
-                let lie = Digest {
-                    reply: true,
-                    ids: invented(MAX_DIGEST),
-                    ..question
-                };
-                return vec![lie.into()];
             }
             Frame::Chunk(_) => effects.pieces += 1,
             Frame::Ack(_) => effects.receipts += 1,

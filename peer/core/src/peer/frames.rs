@@ -169,7 +169,8 @@ mod tests {
     use crate::time::Mono;
     use easypeers_proto::crypto::Identity;
     use easypeers_proto::crypto::envelope::Draft;
-    use easypeers_proto::wire::frame::Pushed;
+    use easypeers_proto::crypto::place::Place;
+    use easypeers_proto::wire::frame::Way;
 
     use super::*;
 
@@ -196,15 +197,16 @@ mod tests {
 
     /// A message of another member.
     fn envelope(kind: Kind, payload: &[u8]) -> Vec<u8> {
-        let draft = Draft::new(kind, (NOW_MS, 1), NOW_MS, payload);
+        let draft = Draft {
+            place: (!matches!(kind, Kind::Beacon | Kind::Lookup)).then_some(Place::FIRST),
+            ..Draft::new(kind, (NOW_MS, 1), NOW_MS, payload)
+        };
         draft.sign(&Identity::from_seed(&[2; 32]))
     }
 
     fn gossip(envelope: &[u8]) -> Vec<u8> {
         let gossip = Gossip {
-            hops: 0,
-            pushed: Pushed::Flood,
-            has: Vec::new(),
+            way: Way::default(),
             envelope: envelope.into(),
         };
         let mut bytes = Vec::new();
@@ -261,6 +263,14 @@ mod tests {
             let read = read(LINK, &frame, NOW, &mesh);
             assert!(matches!(read, Read::Wrong(_)), "{read:?}");
         }
+    }
+
+    #[test]
+    fn a_broadcast_outside_any_log_is_wrong() {
+        let draft = Draft::new(Kind::Broadcast, (NOW_MS, 1), NOW_MS, b"hello");
+        let frame = gossip(&draft.sign(&Identity::from_seed(&[2; 32])));
+        let read = read(LINK, &frame, NOW, &mesh());
+        assert!(matches!(read, Read::Wrong(_)), "{read:?}");
     }
 
     #[test]

@@ -173,8 +173,8 @@ mod tests {
     const NOW: Mono = Duration::from_secs(1);
 
     /// Holds a frame for a link, and returns the links that are released then.
-    fn send(pacer: &mut Pacer, now: Mono, link: u64, gap: Duration, is_upward: bool) -> Vec<u64> {
-        let hold = Hold::Pace(Pace { gap, is_upward });
+    fn send(pacer: &mut Pacer, now: Mono, link: u64) -> Vec<u64> {
+        let hold = Hold::Broadcasts(PACKET_GAP);
         assert!(pacer.hold(now, LinkId(link), hold, &Plain));
         released(pacer, now)
     }
@@ -191,10 +191,10 @@ mod tests {
     #[test]
     fn the_first_frame_after_a_pause_goes_at_once_and_the_next_ones_together() {
         let mut pacer = Pacer::default();
-        assert_eq!(send(&mut pacer, NOW, 1, PACKET_GAP, false), [1]);
+        assert_eq!(send(&mut pacer, NOW, 1), [1]);
         for part in 1..4 {
             let now = NOW + PACKET_GAP / 4 * part;
-            assert!(send(&mut pacer, now, (part % 2).into(), PACKET_GAP, false).is_empty());
+            assert!(send(&mut pacer, now, (part % 2).into()).is_empty());
         }
         assert_eq!(pacer.deadline(), Some(NOW + PACKET_GAP));
         assert_eq!(released(&mut pacer, NOW + PACKET_GAP), [1, 0]);
@@ -202,17 +202,21 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_with_a_shorter_gap_takes_along_those_of_its_direction() {
-        let mut pacer = Pacer::default();
-        for is_upward in [false, true] {
-            assert_eq!(send(&mut pacer, NOW, 1, PACKET_GAP, is_upward), [1]);
-        }
-        assert!(send(&mut pacer, NOW, 1, 3 * PACKET_GAP, true).is_empty());
-        assert!(send(&mut pacer, NOW, 2, 3 * PACKET_GAP, false).is_empty());
-        assert_eq!(
-            send(&mut pacer, NOW + PACKET_GAP, 3, PACKET_GAP, false),
-            [2, 3]
-        );
-        assert_eq!(pacer.deadline(), Some(NOW + 3 * PACKET_GAP));
+    fn forwarded_broadcasts_are_collected_only_at_a_high_rate_and_our_own_never() {
+        let load = Load {
+            is_saturated: false,
+            links: 6,
+        };
+        let held = |per_second: u32, is_own| {
+            let mut pacer = Pacer::default();
+            let is_held = |at: &u32| {
+                let now = NOW + Duration::from_secs(1) * *at / per_second;
+                released(&mut pacer, now);
+                pacer.hold_broadcast(now, &[LinkId(1)], is_own, load, &Plain)
+            };
+            (0..10 * per_second).filter(is_held).count()
+        };
+        assert_eq!((held(50, false), held(1000, true)), (0, 0));
+        assert!(held(1000, false) > 9000);
     }
 }

@@ -121,7 +121,7 @@ impl Signer {
 #[cfg(test)]
 mod tests {
     use easypeers_proto::crypto::envelope::Envelope;
-    use easypeers_proto::crypto::place::Place;
+    use easypeers_proto::crypto::place::Order;
 
     use super::*;
 
@@ -134,16 +134,16 @@ mod tests {
             let signed = signed.unwrap();
             Envelope::decode(&signed.bytes).unwrap().verify().unwrap();
             assert_eq!(signed.lane, lane);
-            match signed.place {
-                Some(Place::Ordered { distance, .. }) => Some(distance),
-                _ => None,
+            match signed.place?.order {
+                Order::After(distance) => Some(distance),
+                Order::Latest(_) => None,
             }
         };
         let channel = Lane(99);
         assert_eq!(distance(Lane::PLAIN, Kind::Broadcast), Some(0));
         assert_eq!(distance(channel, Kind::Broadcast), Some(0));
         assert_eq!(distance(Lane::PLAIN, Kind::Beacon), None);
-        assert_eq!(distance(Lane::PLAIN, Kind::Manifest), Some(3));
-        assert_eq!(distance(channel, Kind::Manifest), Some(3));
+        assert_eq!(distance(Lane::PLAIN, Kind::Manifest), Some(2));
+        assert_eq!(distance(channel, Kind::Manifest), Some(2));
     }
 }

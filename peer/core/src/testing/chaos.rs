@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::{Content, Draft, Kind};
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
-use easypeers_proto::crypto::place::{Lane, Place};
+use easypeers_proto::crypto::place::{Lane, LogId, Order, Place};
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::wire::frame::{
-    Ack, Beacons, Capabilities, ChunkRequest, Clock, Digest, Direct, Flip, FlipStep, Frame, Graft,
-    IHave, Keys, Latest, LinkRequest, Missed, Neighbor, Ping, Pong, Prune, Pull, Purpose, Pushed,
-    Receipt, Route, RouteError, Sealed, Shuffle, ShuffleReply, Signal, SignalKind, Split, Summary,
-    Tree, WalkTarget, Who,
+    Ack, Beacons, Capabilities, ChunkRequest, Direct, Flip, FlipStep, Frame, Keys, Latest,
+    LinkRequest, Neighbor, NoChunks, Ping, Pong, Position, Positions, Purpose, Receipt, Route,
+    RouteError, Sealed, Shuffle, ShuffleReply, Signal, SignalKind, Split, Tree, WalkTarget, Want,
+    Way, Who, Wish,
 };
 use easypeers_proto::{MessageId, PeerId};
 
@@ -35,8 +35,7 @@ const MAX_PEERS: u8 = 11;
 
 /// The most outputs that one input may cause.
 ///
-/// A neighbour that asks for 64 messages gets as many frames. When a link comes up, 64 messages
-/// that waited go out with their announcements.
+/// The answer to a WANT has up to 256 messages.
 pub(super) const MAX_OUTPUTS_PER_INPUT: usize = 300;
 
 /// A source of choices, which consumes a string of bytes. Once the bytes are used up, every choice
@@ -144,31 +143,55 @@ impl<'a> Choices<'a> {
         }
     }
 
-    /// A frame about the tree, a gap or a direct message.
+    /// A number in a log. It is usually small, so that positions and messages meet.
+    fn sequence(&mut self) -> u64 {
+        match self.byte() {
+            255 => u64::MAX,
+            large @ 200.. => large.into(),
+            small => (small % 8).into(),
+        }
+    }
+
+    /// One of the logs to which [`signed`](Self::signed) messages belong.
+    fn log(&mut self) -> LogId {
+        let author = keys(self.below(DISTINCT_IDS)).address();
+        LogId::new(author, self.below(4).into(), self.flag())
+    }
+
+    fn position(&mut self, now: Now) -> Position {
+        Position {
+            log: self.log(),
+            have: self.sequence(),
+            kept: self.number(),
+            cost: self.number(),
+            wish: [Wish::Open, Wish::Send, Wish::Stop][usize::from(self.below(3))],
+            born_ms: self.time_ms(now),
+        }
+    }
+
+    fn way(&mut self, now: Now) -> Way {
+        Way {
+            hops: self.byte(),
+            cost: self.number(),
+            born_ms: self.time_ms(now),
+            is_fetched: self.flag(),
+        }
+    }
+
+    /// A frame about the tree or a direct message.
     pub fn other_frame(&mut self, now: Now) -> Frame {
         let prefix = |[a, b, c, d, ..]: &[u8; 20]| [*a, *b, *c, *d];
         match self.below(10) {
             0 => Capabilities::default().into(),
             9 => Latest::Receipt(vec![self.number().into()]).into(),
-            6 | 7 => {
+            5..=8 => {
                 let path = self.list(|identity| prefix(identity.peer().as_bytes()));
                 let path = path.into_iter().take(Tree::MAX_PATH).collect();
                 let generation = [0, 1, 2, u64::MAX][usize::from(self.below(4))];
                 let cost = [0, 4, 9, u32::MAX][usize::from(self.below(4))];
                 Tree::new(generation, cost, path).into()
             }
-            8 => Summary::new(self.list(|message| prefix(&message.id())), self.flag()).into(),
-            1 | 4 => Clock::new(self.peer(), self.time_ms(now)).into(),
-            5 => {
-                let between = self.number().into()..self.number().into();
-                Missed::new(
-                    (self.peer(), self.below(4).into(), Lane::PLAIN),
-                    between,
-                    self.time_ms(now),
-                )
-                .into()
-            }
-            2 => {
+            1 | 2 => {
                 let content = [Content::Text, Content::Binary][usize::from(self.below(2))];
                 let (sequence, oldest) = (self.number().into(), self.number().into());
                 let whole = Direct::new(sequence, oldest, self.time_ms(now), content, &self.body());
@@ -237,24 +260,22 @@ impl<'a> Choices<'a> {
                 peer: self.peer(),
             }
             .into(),
-            7 => IHave {
-                ids: self.list(Self::message),
-                pull: self.flag(),
+            7..=9 => Positions {
+                list: self.list(|choices| choices.position(now)),
+                complete_ms: self.flag().then(|| self.time_ms(now)),
+                asks: self.flag(),
+                answers: self.flag(),
             }
             .into(),
-            8 => Graft.into(),
-            9 => Prune.into(),
-            10 => Digest {
-                from_ms: self.time_ms(now),
-                to_ms: self.time_ms(now),
-                count: self.number(),
-                xor_hash: self.byte().into(),
-                reply: self.flag(),
-                ids: self.list(Self::message),
+            10 => Want {
+                log: self.log(),
+                after: self.sequence(),
+                through: self.sequence(),
+                since_ms: self.time_ms(now),
             }
             .into(),
-            11 => Pull {
-                ids: self.list(Self::message),
+            11 => NoChunks {
+                message: self.message(),
             }
             .into(),
             12 => ChunkRequest {
@@ -355,14 +376,19 @@ impl<'a> Choices<'a> {
         // An id is a hash, so it belongs to one author.
         let id = self.message();
         let keys = keys(id.as_bytes()[0] % DISTINCT_IDS);
-        let (distance, age_ms) = (self.below(4).into(), u64::from(self.byte()) * 10);
-        let ordered = Some(Place::Ordered { distance, age_ms });
-        let places = [ordered, ordered, Some(Place::Latest(distance as u32)), None];
-        let is_ordered = matches!(kind, Kind::Broadcast | Kind::Manifest);
-        let numbers = (self.below(4).into(), self.number().into());
+        let place = Place {
+            gap_ms: u64::from(self.byte()) * 100,
+            ahead_ms: self.number().into(),
+            order: match self.below(3) {
+                0 if kind != Kind::Bridged => Order::Latest(self.below(4).into()),
+                _ => Order::After(self.below(4).into()),
+            },
+        };
+        let has_lane = matches!(kind, Kind::Broadcast | Kind::Manifest);
+        let numbers = (self.below(4).into(), self.sequence());
         let draft = Draft {
-            lane: Lane(u32::from(is_ordered && self.below(8) == 7)),
-            place: places[usize::from(self.below(4))].filter(|_| is_ordered),
+            lane: Lane(u32::from(has_lane && self.below(8) == 7)),
+            place: (has_lane || kind == Kind::Bridged).then_some(place),
             ..Draft::new(kind, numbers, self.time_ms(now), &payload)
         };
         Arc::new(Signed::from_draft(
@@ -378,9 +404,7 @@ impl<'a> Choices<'a> {
     pub fn arrival(&mut self, link: LinkId, now: Now) -> Arrival {
         Arrival {
             link,
-            hops: self.byte(),
-            pushed: [Pushed::Tree, Pushed::Flood, Pushed::Pulled][usize::from(self.below(3))],
-            has: self.list(|choices| crate::message::prefix_of(choices.peer().as_bytes())),
+            way: self.way(now),
             message: self.signed(now),
         }
     }
@@ -406,22 +430,16 @@ impl<'a> Choices<'a> {
                 Input::LinkClosed(link)
             }
             3 => Input::LinkSuspect(link),
-            4 => Input::Dropped(link),
-            5..=7 => Input::Gossip(self.arrival(link, now)),
-            8 => Input::Duplicate {
-                link,
-                id: self.message(),
-            },
+            4..=8 => Input::Gossip(self.arrival(link, now)),
             9 => {
                 let refusals = [
                     Refusal::OtherTime,
-                    Refusal::Repeated,
+                    Refusal::Duplicate,
                     Refusal::OverRate,
                     Refusal::Stranger,
-                    Refusal::NoRoom,
                 ];
-                let headline = Headline::new(link, self.below(5), Pushed::Flood, &self.signed(now));
-                Input::Refused(headline, refusals[usize::from(self.below(5))])
+                let headline = Headline::new(link, self.way(now), &self.signed(now));
+                Input::Refused(headline, refusals[usize::from(self.below(4))])
             }
             10 => Input::BrokenRule(link),
             11 => Input::Hints(self.list(Self::peer)),

@@ -11,8 +11,8 @@ use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::crypto::envelope::{Draft, Envelope, Kind};
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
-use easypeers_proto::crypto::place::Lane;
-use easypeers_proto::wire::frame::{Chunk, Frame, Gossip, Neighbor, Pushed};
+use easypeers_proto::crypto::place::{Lane, Places};
+use easypeers_proto::wire::frame::{Chunk, Frame, Gossip, Neighbor, Way};
 
 use super::{STARTED_MS, clocks, count_step};
 use crate::mesh::{self, Delivered, Input, LinkId};
@@ -52,7 +52,10 @@ struct Subject {
     /// The link to each neighbour. A link that gets closed is replaced by a new one.
     links: [LinkId; 2],
     now: Mono,
+    /// The number of the last beacon or lookup.
     sequence: u64,
+    /// The logs of `others`.
+    places: [Places; 3],
     /// The last manifest that was made.
     manifest: Option<Signed>,
     outcome: Outcome,
@@ -108,6 +111,7 @@ impl Subject {
             links: [LinkId(0), LinkId(1)],
             now: Mono::ZERO,
             sequence: 0,
+            places: Default::default(),
             manifest: None,
             outcome: Outcome::default(),
         }
@@ -190,9 +194,17 @@ impl Subject {
 
     /// Encodes a frame with a broadcast that `others[author]` has really signed.
     fn gossip(&mut self, author: usize, kind: Kind, stream: u32, payload: &[u8]) -> Vec<u8> {
-        self.sequence += 1;
-        let (numbers, time_ms) = ((STARTED_MS, self.sequence), STARTED_MS + ms(self.now));
+        let time_ms = STARTED_MS + ms(self.now);
+        let (number, place) = if matches!(kind, Kind::Beacon | Kind::Lookup) {
+            self.sequence += 1;
+            (self.sequence, None)
+        } else {
+            let (number, place) = self.places[author].next(Lane(stream), time_ms, None);
+            (number, Some(place))
+        };
+        let numbers = (STARTED_MS, number);
         let draft = Draft {
+            place,
             lane: Lane(stream),
             ..Draft::new(kind, numbers, time_ms, payload)
         };
@@ -202,9 +214,11 @@ impl Subject {
             self.manifest = decoded.map(|decoded| Signed::new(&decoded, Arc::clone(&envelope)));
         }
         let gossip = Gossip {
-            hops: u8::from(author == 2),
-            pushed: Pushed::Flood,
-            has: Vec::new(),
+            way: Way {
+                hops: u8::from(author == 2),
+                born_ms: time_ms,
+                ..Way::default()
+            },
             envelope,
         };
         encode(&gossip.into())
@@ -240,7 +254,7 @@ impl Subject {
                         assert!(fits(&message), "a forged message is passed on");
                         self.outcome.forwarded += 1;
                     }
-                    Err(author) => self.peer.discard(&message.id, author),
+                    Err(author) => self.peer.discard(&message, author),
                 },
                 Output::Broadcast { message, data, .. } => {
                     let is_neighbor = |identity: &Identity| identity.address() == message.origin;

@@ -152,24 +152,17 @@ pub fn run_broadcast(bytes: &[u8]) {
     while alone.next() {
         let (now, link) = (alone.now, alone.link());
         let input = match alone.choices.frame(now) {
-            Frame::IHave(have) => broadcast::Input::IHave(link, have),
-            Frame::Graft(_) => broadcast::Input::Graft(link),
-            Frame::Prune(_) => broadcast::Input::Prune(link),
-            Frame::Digest(digest) => broadcast::Input::Digest(link, digest),
-            Frame::Pull(pull) => broadcast::Input::Pull(link, pull),
+            Frame::Positions(positions) => broadcast::Input::Positions(link, positions),
+            Frame::Want(want) => broadcast::Input::Want(link, want),
+            Frame::NoChunks(frame) => broadcast::Input::NoChunks(link, frame.message),
             Frame::ChunkRequest(request) => broadcast::Input::ChunkRequest(link, request),
             _ => match alone.choices.below(8) {
                 6 | 7 => match alone.choices.other_frame(now) {
                     Frame::Tree(place) => broadcast::Input::Tree(link, place),
-                    Frame::Summary(summary) => broadcast::Input::Summary(link, summary),
-                    Frame::Missed(gap) => broadcast::Input::Missed(link, gap),
-                    Frame::Clock(clock) => broadcast::Input::Clock(clock),
                     _ => broadcast::Input::Timeout,
                 },
-                0 => broadcast::Input::Timeout,
-                1 => broadcast::Input::LargeTimeout,
-                2 => broadcast::Input::Compare(link),
-                3 => broadcast::Input::CopiesLost(link),
+                0 | 1 => broadcast::Input::Timeout,
+                2 => broadcast::Input::Woke,
                 _ => broadcast::Input::Gossip(alone.choices.arrival(link, now)),
             },
         };

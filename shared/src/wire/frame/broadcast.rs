@@ -101,7 +101,8 @@ pub struct Position {
 
 impl Position {
     const MIN_LEN: usize = size_of::<LogId>() + 3;
-    const MAX_LEN: usize = size_of::<LogId>() + 3 * U64_LEN + U32_LEN;
+    /// The longest position has a time, so `kept` is 0 and shares one byte with the wish.
+    const MAX_LEN: usize = size_of::<LogId>() + 2 * U64_LEN + U32_LEN + 1;
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let log = LogId(u64::from_be_bytes(reader.array()?));

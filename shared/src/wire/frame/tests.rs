@@ -7,7 +7,7 @@ use crate::crypto::admission::Proof;
 use crate::crypto::envelope::Content;
 use crate::crypto::manifest::CHUNK;
 use crate::crypto::pass::UserMark;
-use crate::crypto::place::Lane;
+use crate::crypto::place::LogId;
 use crate::crypto::record::{Claims, Record, Seniority};
 use crate::wire::item::{Item, ItemKind};
 use crate::{InfoHash, MessageId, PeerId};
@@ -15,6 +15,7 @@ use crate::{InfoHash, MessageId, PeerId};
 const ID: MessageId = MessageId::new([1; 20]);
 const ALICE: PeerId = PeerId::new([2; 20]);
 const BOB: PeerId = PeerId::new([3; 20]);
+const LOG: LogId = LogId(0x0102_0304_0506_0708);
 
 fn all() -> Vec<Frame> {
     vec![
@@ -72,23 +73,31 @@ fn all() -> Vec<Frame> {
             peer: BOB,
         }
         .into(),
-        IHave {
-            ids: vec![ID],
-            pull: true,
+        Positions {
+            list: vec![position(2, Wish::Open, 0), position(1, Wish::Send, 0)],
+            ..Positions::default()
         }
         .into(),
-        Graft.into(),
-        Prune.into(),
-        Digest {
-            from_ms: 1_700_000_000_000,
-            to_ms: 1_700_000_300_000,
-            count: 1,
-            xor_hash: 0x0101_0101_0101_0101,
-            reply: true,
-            ids: vec![ID],
+        Positions {
+            list: vec![position(0, Wish::Stop, 1_700_000_000_000)],
+            complete_ms: Some(3000),
+            ..Positions::default()
         }
         .into(),
-        Pull { ids: vec![ID] }.into(),
+        Positions {
+            asks: true,
+            answers: true,
+            ..Positions::default()
+        }
+        .into(),
+        Want {
+            log: LOG,
+            after: 5,
+            through: 300,
+            since_ms: 1_700_000_000_000,
+        }
+        .into(),
+        NoChunks { message: ID }.into(),
         Beacons {
             beacons: vec![(28_333_333, ID)],
         }
@@ -111,7 +120,7 @@ fn all() -> Vec<Frame> {
             target: WalkTarget::Along(ID),
         }
         .into(),
-        gossip(Pushed::Flood),
+        gossip(false),
         ChunkRequest {
             message: ID,
             indices: vec![0, 127, 128, 1023],
@@ -167,8 +176,7 @@ fn all() -> Vec<Frame> {
             time_ms: 0,
         }
         .into(),
-        gossip(Pushed::Tree),
-        gossip(Pushed::Pulled),
+        gossip(true),
     ]
 }
 
@@ -196,6 +204,7 @@ fn named() -> Vec<(&'static str, Frame)> {
             candidate_since_ms: Some(5),
         }],
         is_removal_notice: false,
+        are_former: false,
     };
     let mut value = Item::new(ItemKind::Message, "at");
     value.id = 7;
@@ -209,10 +218,6 @@ fn named() -> Vec<(&'static str, Frame)> {
                 has_extra: true,
             }
             .into(),
-        ),
-        (
-            "missed",
-            Missed::new((author, 1, Lane(3)), 5..300, 2).into(),
         ),
         ("direct", text.clone().into()),
         (
@@ -274,8 +279,6 @@ fn named() -> Vec<(&'static str, Frame)> {
         ),
         ("tree", Tree::new(300, 7, vec![[1; 4], [2; 4]]).into()),
         ("tree_detached", Tree::new(1, 0, Vec::new()).into()),
-        ("summary", Summary::new(vec![[3; 4], [4; 4]], false).into()),
-        ("summary_asks", Summary::new(vec![[3; 4]], true).into()),
         ("latest", Latest::ToAll(value.encode().into()).into()),
         ("latest_to_one", Latest::ToOne(value.encode().into()).into()),
         ("latest_receipt", Latest::Receipt(vec![5, 300]).into()),
@@ -290,15 +293,36 @@ fn named() -> Vec<(&'static str, Frame)> {
         ("host_timeout", HostTimeout::new(author, 3000).into()),
         ("hidden", Hidden::new(1000).into()),
         ("away", Away::new(author, 300, 3000).into()),
-        ("clock", Clock::new(author, 3000).into()),
+        (
+            "former_members",
+            Members {
+                are_former: true,
+                ..Members::default()
+            }
+            .into(),
+        ),
     ]
 }
 
-fn gossip(pushed: Pushed) -> Frame {
+fn position(kept: u32, wish: Wish, born_ms: u64) -> Position {
+    Position {
+        log: LOG,
+        have: 300,
+        kept,
+        cost: 8,
+        wish,
+        born_ms,
+    }
+}
+
+fn gossip(is_fetched: bool) -> Frame {
     Frame::from(Gossip {
-        hops: 2,
-        pushed,
-        has: vec![[2; 4]],
+        way: Way {
+            hops: 2,
+            cost: 8,
+            born_ms: 1_700_000_000_000,
+            is_fetched,
+        },
         envelope: (*b"envelope").into(),
     })
 }
@@ -369,17 +393,19 @@ fn unknown_types_are_skipped_or_close() {
 
 #[test]
 fn lists_and_bodies_have_limits() {
-    let gossip = |has: usize, envelope: usize| {
+    let gossip = |envelope: usize| {
         Frame::from(Gossip {
-            hops: 0,
-            pushed: Pushed::Flood,
-            has: vec![[2; 4]; has],
+            way: Way::default(),
             envelope: vec![0; envelope].into(),
         })
     };
     let frames = |more: usize| {
         [
-            gossip(MAX_HAS + more, 0),
+            Positions {
+                list: vec![position(1, Wish::Open, 0); Positions::MAX + more],
+                ..Positions::default()
+            }
+            .into(),
             Goodbye {
                 reason: GoodbyeReason::Other(9),
                 peers: vec![ALICE; MAX_PEERS + more],
@@ -390,7 +416,7 @@ fn lists_and_bodies_have_limits() {
                 indices: vec![1; MAX_INDICES + more],
             }
             .into(),
-            gossip(0, MAX_BODY + more),
+            gossip(MAX_BODY + more),
             Chunk {
                 message: ID,
                 index: 0,
@@ -416,7 +442,7 @@ fn lists_and_bodies_have_limits() {
 
 /// The largest frame of each kind, or one with longer lists and byte strings.
 fn largest(more: usize) -> Vec<Frame> {
-    let (ids, peers) = (|count| vec![ID; count + more], vec![BOB; MAX_PEERS + more]);
+    let peers = vec![BOB; MAX_PEERS + more];
     let bytes = |length| vec![0; length + more].into();
     let (hops, hop_limit, token, links) = (u8::MAX, u8::MAX, u64::MAX, u32::MAX);
     vec![
@@ -471,32 +497,37 @@ fn largest(more: usize) -> Vec<Frame> {
         }
         .into(),
         Gossip {
-            hops,
-            pushed: Pushed::Tree,
-            has: vec![[2; 4]; MAX_HAS + more],
+            way: Way {
+                hops,
+                cost: u32::MAX,
+                born_ms: u64::MAX,
+                is_fetched: true,
+            },
             envelope: bytes(MAX_BODY),
         }
         .into(),
-        IHave {
-            ids: ids(MAX_MESSAGES),
-            pull: false,
+        Positions {
+            list: vec![
+                Position {
+                    have: u64::MAX,
+                    cost: u32::MAX,
+                    ..position(0, Wish::Stop, u64::MAX)
+                };
+                Positions::MAX + more
+            ],
+            complete_ms: Some(u64::MAX),
+            asks: true,
+            answers: true,
         }
         .into(),
-        Graft.into(),
-        Prune.into(),
-        Digest {
-            from_ms: u64::MAX,
-            to_ms: u64::MAX,
-            count: u32::MAX,
-            xor_hash: u64::MAX,
-            reply: true,
-            ids: ids(MAX_DIGEST),
+        Want {
+            log: LOG,
+            after: u64::MAX,
+            through: u64::MAX,
+            since_ms: u64::MAX,
         }
         .into(),
-        Pull {
-            ids: ids(MAX_MESSAGES),
-        }
-        .into(),
+        NoChunks { message: ID }.into(),
         ChunkRequest {
             message: ID,
             indices: vec![u32::MAX; MAX_INDICES + more],
@@ -602,11 +633,11 @@ fn golden_vectors() {
         ("shuffle", 6),
         ("shuffle_reply", 7),
         ("flip", 8),
-        ("i_have", 9),
-        ("graft", 10),
-        ("prune", 11),
-        ("digest", 12),
-        ("pull", 13),
+        ("positions", 9),
+        ("positions_first", 10),
+        ("positions_flags", 11),
+        ("want", 12),
+        ("no_chunks", 13),
         ("beacons", 14),
         ("gossip", 17),
         ("chunk_request", 18),
@@ -618,8 +649,7 @@ fn golden_vectors() {
         ("keys", 24),
         ("ping", 25),
         ("pong", 26),
-        ("gossip_tree", 27),
-        ("gossip_pulled", 28),
+        ("gossip_fetched", 27),
     ];
     let frames = all();
     assert_eq!(names.len(), frames.len(), "every frame has a vector");

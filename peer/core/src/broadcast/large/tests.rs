@@ -60,6 +60,52 @@ fn request(message: &Signed, indices: Vec<u32>) -> ChunkRequest {
     }
 }
 
+/// What has become of a manifest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Started {
+    Yes,
+    Later,
+    No,
+}
+
+impl LargeMessages {
+    /// Handles a manifest that has come along this link.
+    fn offer(
+        &mut self,
+        now: Mono,
+        link: LinkId,
+        message: &Arc<Signed>,
+        out: &mut Vec<Output>,
+    ) -> Started {
+        let way = Way {
+            hops: 1,
+            ..Way::default()
+        };
+        self.start(
+            now,
+            &Arrival {
+                link,
+                way,
+                message: Arc::clone(message),
+            },
+            out,
+        );
+        match self.manifest(&message.id) {
+            Some(_) => Started::Yes,
+            None if self.is_queued(&message.id) => Started::Later,
+            None => Started::No,
+        }
+    }
+
+    fn is_queued(&self, id: &MessageId) -> bool {
+        self.queue.waiting.iter().any(|held| held.message.id == *id)
+    }
+
+    fn has_evicted(&self, id: &MessageId) -> bool {
+        self.held.get(id).is_none()
+    }
+}
+
 const FIRST: LinkId = LinkId(1);
 const OTHER: LinkId = LinkId(2);
 
@@ -68,7 +114,7 @@ fn pieces_are_asked_for_in_a_window_and_passed_on_to_those_that_wait() {
     let nobody = neighbors(6);
     let (message, _) = large(1, 40);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    let started = all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    let started = all.offer(Mono::ZERO, FIRST, &message, &mut out);
     assert_eq!(started, Started::Yes);
     assert_eq!(asked(&mut out), [(FIRST, 4); 4], "16 pieces");
     let waits = all.on_request(Mono::ZERO, OTHER, &request(&message, vec![0]), &mut out);
@@ -77,17 +123,13 @@ fn pieces_are_asked_for_in_a_window_and_passed_on_to_those_that_wait() {
     for index in 0..40 {
         let taken = all.on_chunk(Mono::ZERO, &nobody, chunk(&message, index), &mut out);
         forwarded += taken.forwarded;
-        assert_eq!(taken.delivered, index == 39);
+        let size = taken.whole.map(|whole| whole.data.unwrap().len());
+        assert_eq!(size, (index == 39).then_some(40 * CHUNK));
         let again = all.on_chunk(Mono::ZERO, &nobody, chunk(&message, index), &mut out);
         assert!(again.duplicate);
         all.check();
     }
     assert_eq!(forwarded, 1);
-    let complete = out.iter().find_map(|output| match output {
-        Output::DeliverLarge { data, .. } => Some(data.len()),
-        _ => None,
-    });
-    assert_eq!(complete, Some(40 * CHUNK));
     assert!(all.manifest(&message.id).is_none(), "it is complete");
 }
 
@@ -96,8 +138,8 @@ fn a_small_message_does_not_wait_for_a_large_one() {
     let nobody = neighbors(6);
     let ((long, _), (short, _)) = (large(1, 1000), large(2, 2));
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, FIRST, 1, &long, &mut out);
-    all.start(Mono::ZERO, FIRST, 1, &short, &mut out);
+    all.offer(Mono::ZERO, FIRST, &long, &mut out);
+    all.offer(Mono::ZERO, FIRST, &short, &mut out);
     out.clear();
     for index in 0..4 {
         all.on_chunk(Mono::ZERO, &nobody, chunk(&long, index), &mut out);
@@ -111,7 +153,7 @@ fn a_piece_goes_to_one_neighbour_twice_at_most() {
     let nobody = neighbors(6);
     let (message, _) = large(1, 2);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     all.on_chunk(Mono::ZERO, &nobody, chunk(&message, 0), &mut out);
     out.clear();
     let mut request_pieces = |link, indices| {
@@ -161,7 +203,7 @@ fn fetching_costs_nothing_and_asking_again_does() {
 fn asking_for_more_missing_pieces_than_one_may_wait_for_costs_something() {
     let (message, _) = large(1, reader::MAX_AWAITED_PIECES + 1);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     let last = reader::MAX_AWAITED_PIECES as u32;
     for index in 0..=last {
         let request = request(&message, vec![index]);
@@ -186,7 +228,7 @@ fn wait(all: &mut LargeMessages, neighbors: &Neighbors) -> (Mono, Vec<(LinkId, u
 fn another_neighbour_is_asked_when_the_first_is_lost() {
     let (message, _) = large(1, 4);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     all.add_source(Mono::ZERO, OTHER, message.id, &mut out);
     assert_eq!(asked(&mut out), [(FIRST, 4)]);
     all.forget_link(Mono::ZERO, FIRST);
@@ -202,7 +244,7 @@ fn a_new_neighbour_is_asked_when_the_only_one_is_lost() {
     let (message, _) = large(1, 4);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     let mut neighbors = neighbors(6);
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     all.forget_link(Mono::ZERO, FIRST);
     for _ in 0..5 {
         assert_eq!(wait(&mut all, &neighbors).1, []);
@@ -221,7 +263,7 @@ fn patience_is_measured_in_progress() {
     let messages = [1, 2].map(|at| large(at, 8).0);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     for message in &messages {
-        all.start(Mono::ZERO, slow, 1, message, &mut out);
+        all.offer(Mono::ZERO, slow, message, &mut out);
         all.add_source(Mono::ZERO, other, message.id, &mut out);
     }
     let mut now = Mono::ZERO;
@@ -246,19 +288,19 @@ fn what_there_is_no_space_for_is_fetched_later() {
     let mib: Vec<_> = (0..20).map(|at| large(at, 64).0).collect();
     let started = mib
         .iter()
-        .map(|message| all.start(Mono::ZERO, FIRST, 1, message, &mut out));
+        .map(|message| all.offer(Mono::ZERO, FIRST, message, &mut out));
     let started: Vec<_> = started.collect();
     assert_eq!(started[..16], [Started::Yes; 16], "the share of an author");
     assert_eq!(started[16..], [Started::Later; 4]);
-    assert!(all.add_queued_source(OTHER, &mib[16].id) && !all.add_queued_source(OTHER, &mib[0].id));
-    assert!(all.next_queued(Mono::ZERO).is_none());
+    all.add_source(Mono::ZERO, OTHER, mib[16].id, &mut out);
+    all.start_queued(Mono::ZERO, &mut out);
+    assert!(all.is_queued(&mib[16].id));
     for index in 0..64 {
         all.on_chunk(Mono::ZERO, &nobody, chunk(&mib[0], index), &mut out);
     }
-    let next = all.next_queued(Mono::ZERO);
-    assert_eq!(next, Some((mib[16].id, vec![FIRST, OTHER])));
-    let started = all.start(Mono::ZERO, OTHER, 1, &mib[16], &mut out);
-    assert_eq!(started, Started::Yes);
+    all.start_queued(Mono::ZERO, &mut out);
+    assert_eq!(all.held.get(&mib[16].id).unwrap().sources, [FIRST, OTHER]);
+    assert!(all.is_queued(&mib[17].id));
     all.check();
 }
 
@@ -275,7 +317,7 @@ fn claim(sequence: u64, author: u8) -> Arc<Signed> {
 fn who_names_large_messages_and_sends_none_takes_no_space() {
     let nobody = neighbors(6);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    let mut start = |message: &Arc<Signed>| all.start(Mono::ZERO, FIRST, 1, message, &mut out);
+    let mut start = |message: &Arc<Signed>| all.offer(Mono::ZERO, FIRST, message, &mut out);
     assert_eq!(start(&claim(1, 1)), Started::Yes);
     assert_eq!(start(&claim(2, 1)), Started::Later, "its share is used up");
     for author in 2..100 {
@@ -285,7 +327,7 @@ fn who_names_large_messages_and_sends_none_takes_no_space() {
     assert_eq!(start(&real), Started::Yes);
     for index in 0..64 {
         let taken = all.on_chunk(Mono::ZERO, &nobody, chunk(&real, index), &mut out);
-        assert_eq!(taken.delivered, index == 63);
+        assert_eq!(taken.whole.is_some(), index == 63);
     }
     all.check();
 }
@@ -329,7 +371,7 @@ fn fill_with_others(
     let others: Vec<_> = authors.map(|at| claim(at.into(), at)).collect();
     let (mut now, mut out) = (Mono::ZERO, Vec::new());
     for message in &others {
-        let started = all.start(now, FIRST, 1, message, &mut out);
+        let started = all.offer(now, FIRST, message, &mut out);
         assert_eq!(started, Started::Yes);
     }
     for round in 0..30 {
@@ -352,9 +394,9 @@ fn what_others_send_does_not_hold_up_ours_for_ever() {
     let (others, now) = fill_with_others(&mut all, SECOND, 25);
     assert!(!all.make_space(now, CHUNK), "they will be here soon");
     assert!(all.force_space(now, CHUNK));
-    let lost = others.iter().filter(|other| all.has_lost(&other.id));
+    let lost = others.iter().filter(|other| all.has_evicted(&other.id));
     assert_eq!(lost.count(), 1);
-    assert!(all.has_lost(&others[0].id), "the slowest");
+    assert!(all.has_evicted(&others[0].id), "the slowest");
     all.check();
 }
 
@@ -365,19 +407,22 @@ fn slow_messages_take_no_space_from_those_of_other_authors() {
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     let (slow, now) = fill_with_others(&mut all, SECOND * 10, 2);
     let theirs = claim(50, 1);
-    let started = all.start(now, FIRST, 1, &theirs, &mut out);
+    let started = all.offer(now, FIRST, &theirs, &mut out);
     assert_eq!(started, Started::Later, "its author has its share");
     for author in 100..110 {
         let other = of(author as u8, author, MAX_SIZE / CHUNK);
-        let started = all.start(now, FIRST, 1, &other, &mut out);
+        let started = all.offer(now, FIRST, &other, &mut out);
         assert_eq!(started, Started::Yes, "{author}");
         for index in 0..(MAX_SIZE / CHUNK) as u32 {
             let taken = all.on_chunk(now, &nobody, chunk(&other, index), &mut out);
-            assert_eq!(taken.delivered, index as usize == MAX_SIZE / CHUNK - 1);
+            assert_eq!(
+                taken.whole.is_some(),
+                index as usize == MAX_SIZE / CHUNK - 1
+            );
         }
         all.check();
     }
-    let lost = slow.iter().filter(|slow| all.has_lost(&slow.id));
+    let lost = slow.iter().filter(|slow| all.has_evicted(&slow.id));
     assert_eq!(lost.count(), 0, "there is space for what they sent");
 }
 
@@ -386,7 +431,7 @@ fn slow_messages_take_no_space_from_those_of_other_authors() {
 fn what_comes_along_a_slow_line_does_not_give_way_to_what_is_only_named() {
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     let (honest, now) = fill_with_others(&mut all, SECOND, 4);
-    let started = all.start(now, FIRST, 1, &claim(50, 50), &mut out);
+    let started = all.offer(now, FIRST, &claim(50, 50), &mut out);
     assert_eq!(started, Started::Later);
     assert!(honest.iter().all(|message| !all.is_queued(&message.id)));
 }
@@ -399,7 +444,7 @@ fn a_message_that_comes_again_takes_its_own_place() {
         all.keep(Mono::ZERO, &message, chunks.clone());
         all.check();
     }
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     all.check();
     assert!(all.manifest(&message.id).is_some());
 }
@@ -407,7 +452,7 @@ fn a_message_that_comes_again_takes_its_own_place() {
 #[test]
 fn a_small_message_is_not_taken_as_a_large_one() {
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    let started = all.start(Mono::ZERO, FIRST, 1, &large(1, 1).0, &mut out);
+    let started = all.offer(Mono::ZERO, FIRST, &large(1, 1).0, &mut out);
     assert_eq!(started, Started::No);
 }
 
@@ -417,7 +462,7 @@ fn slow_messages_give_way_when_there_is_no_space_for_what_they_sent() {
     let (slow, now) = fill_with_others(&mut all, SECOND, 10);
     let later = now + Duration::from_secs(3600);
     assert!(all.make_space(later, MEMORY_BUDGET - MAX_SIZE));
-    assert!(all.has_lost(&slow[0].id), "the slowest");
+    assert!(all.has_evicted(&slow[0].id), "the slowest");
     assert!(
         all.is_queued(&slow[0].id),
         "it is fetched when there is space"
@@ -432,13 +477,13 @@ fn an_author_whose_pieces_do_not_come_holds_up_no_other() {
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     // The path is a good one, so the next authors begin with a large window.
     let first = of(3, 200, 1000);
-    all.start(Mono::ZERO, FIRST, 1, &first, &mut out);
+    all.offer(Mono::ZERO, FIRST, &first, &mut out);
     for index in 0..1000 {
         all.on_chunk(Mono::ZERO, &nobody, chunk(&first, index), &mut out);
     }
     let slow: Vec<_> = (0..60).map(|at| of(1, at, 16)).collect();
     for message in &slow {
-        all.start(Mono::ZERO, FIRST, 1, message, &mut out);
+        all.offer(Mono::ZERO, FIRST, message, &mut out);
     }
     let mut now = Mono::ZERO;
     for message in &slow {
@@ -447,7 +492,7 @@ fn an_author_whose_pieces_do_not_come_holds_up_no_other() {
     }
     out.clear();
     let other = of(2, 100, 1000);
-    all.start(now, FIRST, 1, &other, &mut out);
+    all.offer(now, FIRST, &other, &mut out);
     let mut asked_for = 0;
     for index in 0..300 {
         asked_for += asked(&mut out)
@@ -516,23 +561,20 @@ fn ours_that_has_reached_nobody_is_dropped_only_if_it_must_be() {
 }
 
 #[test]
-fn a_message_without_progress_is_given_up_and_welcome_again() {
+fn a_message_without_progress_is_given_up() {
     let mut rng = Random::seed_from_u64(1);
     let mut neighbors = neighbors(6);
     let source = link_up(&mut neighbors, &mut rng, 1, 2);
     let (message, _) = large(1, 4);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, source, 1, &message, &mut out);
+    all.offer(Mono::ZERO, source, &message, &mut out);
     let mut last = Mono::ZERO;
     while all.manifest(&message.id).is_some() {
         last = wait(&mut all, &neighbors).0;
     }
     assert!(last >= Duration::from_secs(60));
-    assert!(all.has_lost(&message.id) && all.lost() == 1);
-    assert_eq!(all.take_dropped(), [message.id]);
-    let started = all.start(last, source, 1, &message, &mut out);
-    assert_eq!(started, Started::Yes);
-    assert!(!all.has_lost(&message.id));
+    let lost: Vec<_> = all.take_lost().iter().map(|lost| lost.id).collect();
+    assert_eq!((lost, all.lost()), (vec![message.id], 1));
 }
 
 #[test]
@@ -540,7 +582,7 @@ fn a_slow_source_is_replaced_by_a_neighbour_that_has_all_of_it() {
     let nobody = neighbors(6);
     let (message, _) = large(1, 64);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     let complete = request(&message, Vec::new());
     assert!(all.on_request(SECOND, OTHER, &complete, &mut out).done);
     out.clear();
@@ -563,7 +605,7 @@ fn a_source_that_is_slower_than_the_one_before_is_replaced_by_that() {
     let nobody = neighbors(6);
     let (message, _) = large(1, 400);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     all.on_request(Mono::ZERO, OTHER, &request(&message, Vec::new()), &mut out);
     let (mut now, mut source, mut index, mut changes) = (Mono::ZERO, FIRST, 0, Vec::new());
     while index < 399 {
@@ -590,7 +632,7 @@ fn a_late_piece_of_a_message_whose_sources_are_all_gone_does_no_harm() {
     let nobody = neighbors(6);
     let (message, _) = large(1, 400);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     all.on_request(Mono::ZERO, OTHER, &request(&message, Vec::new()), &mut out);
     for (index, now) in [(0, 1), (1, 31)] {
         all.on_chunk(SECOND * now, &nobody, chunk(&message, index), &mut out);
@@ -600,7 +642,7 @@ fn a_late_piece_of_a_message_whose_sources_are_all_gone_does_no_harm() {
         all.forget_link(SECOND * 32, link);
     }
     let taken = all.on_chunk(SECOND * 62, &nobody, chunk(&message, 2), &mut out);
-    assert_eq!(taken, PieceOutcome::default());
+    assert!(!taken.rejected && !taken.duplicate && taken.whole.is_none());
 }
 
 /// No other neighbour has all pieces yet.
@@ -612,7 +654,7 @@ fn a_slow_source_is_replaced_by_the_author() {
     let (mut message, _) = large(1, 400);
     Arc::get_mut(&mut message).unwrap().origin = neighbors.up_peer(author).unwrap();
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
-    all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
+    all.offer(Mono::ZERO, FIRST, &message, &mut out);
     let (mut now, mut source) = (Mono::ZERO, FIRST);
     for index in 0..399 {
         now += if source == FIRST {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
-use easypeers_proto::wire::frame::MAX_MESSAGES;
 
 use crate::mesh::Input;
 use crate::peer::Output;
@@ -97,10 +96,9 @@ fn a_neighbour_that_returns_confirms_what_it_has() {
     world.link(0, 1);
     world.run(Duration::from_secs(1));
     assert_eq!(world.unconfirmed(), []);
-    assert_eq!((world.delivered(1, id), world.costs.pulled), (1, 0));
+    assert_eq!((world.delivered(1, id), world.costs.fetched), (1, 0));
 }
 
-/// So many messages do not fit into one offer.
 #[test]
 fn a_neighbour_that_returns_confirms_hundreds_of_messages() {
     let mut world = World::new(2, 6, 44);
@@ -114,14 +112,14 @@ fn a_neighbour_that_returns_confirms_hundreds_of_messages() {
     for at in 0..2 {
         world.input(at, Input::LinkClosed(link));
     }
-    assert!(world.unconfirmed().len() > 2 * MAX_MESSAGES);
+    assert!(world.unconfirmed().len() > 100);
     world.link(0, 1);
     world.run(Duration::from_secs(5));
     assert_eq!(world.unconfirmed(), []);
 }
 
-/// A slow neighbour answers questions about a message that its queue had no room for. The other one
-/// is lost with its copy.
+/// The queue for a slow neighbour has no room for the message. The other neighbour is lost with its
+/// copy.
 #[test]
 fn a_message_that_was_dropped_for_a_slow_neighbour_has_not_arrived() {
     let mut world = World::new(3, 6, 43);

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Ping, Pong, Pushed};
+use easypeers_proto::wire::frame::{Ping, Pong};
 
-use crate::broadcast::Arrival;
 use crate::mesh::Input;
 use crate::peer::Output;
 use crate::peer::world::World;
@@ -79,14 +78,7 @@ fn who_passes_on_beacons_of_a_wrong_clock_keeps_its_links() {
     world.nodes[2].skew_ms = -200_000;
     for _ in 0..20 {
         let message = world.message(2, Kind::Beacon, b"");
-        let arrival = Arrival {
-            link,
-            hops: 1,
-            pushed: Pushed::Flood,
-            has: Vec::new(),
-            message,
-        };
-        world.input(0, Input::Gossip(arrival));
+        world.push(0, link, message);
     }
     assert_eq!(world.degree(0), 1);
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Frame, Pushed, Route, Sealed, Who};
+use easypeers_proto::wire::frame::{Frame, Route, Sealed, Way, Who};
 use easypeers_proto::{MessageId, PeerId};
 use rand::RngExt;
 
@@ -170,11 +170,10 @@ fn nobody_answers_while_lookups_bring_many_new_authors() {
         for link in links {
             let arrival = Arrival {
                 link,
-                hops: 3,
-                pushed: Pushed::Flood,
-                has: [1, 2]
-                    .map(|at| crate::message::prefix_of(world.nodes[at].me.as_bytes()))
-                    .into(),
+                way: Way {
+                    hops: 3,
+                    ..Way::default()
+                },
                 message: Arc::clone(&message),
             };
             world.input(0, Input::Gossip(arrival));

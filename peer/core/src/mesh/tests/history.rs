@@ -89,16 +89,10 @@ fn an_author_whose_clock_is_off_is_heard_from_the_start_and_not_from_before() {
 }
 
 /// The author's clock dates these broadcasts before the start of the newcomer, which has no link to
-/// the author. A clock that is behind by less than two seconds counts as right.
+/// the author.
 #[test]
 fn a_newcomer_gets_what_a_slow_clock_sent_while_it_was_connecting() {
-    let cases = [
-        (-1800, 1, false),
-        (-2200, 1, true),
-        (-200_000, 1, true),
-        (-200_000, 150, true),
-    ];
-    for (skew_ms, count, is_heard) in cases {
+    for (skew_ms, count) in [(-1800, 1), (-2200, 1), (-200_000, 1), (-200_000, 150)] {
         for (offerer, answerer) in [(1, 2), (2, 1)] {
             let (mut world, links) = chain(3, 96);
             world.cut(links[1]);
@@ -117,8 +111,7 @@ fn a_newcomer_gets_what_a_slow_clock_sent_while_it_was_connecting() {
             world.run(10 * SECOND);
             world.link(offerer, answerer);
             world.run(5 * SECOND);
-            let expected = if is_heard { &sent[..] } else { &[] };
-            assert_eq!(world.heard(2), expected, "{skew_ms} ms, offerer {offerer}");
+            assert_eq!(world.heard(2), sent, "{skew_ms} ms, offerer {offerer}");
         }
     }
 }
@@ -130,21 +123,24 @@ fn a_member_that_returns_gets_what_it_missed_and_nothing_again() {
     world.say(1, 10, None);
     world.run(5 * SECOND);
     assert_eq!(world.heard(1), sent);
-    let delivered = world.nodes[1].mesh().delivered();
+    let delivered = world.nodes[1]
+        .mesh()
+        .delivered(world.nodes[1].clocks(world.now));
     // Somebody has to be there for the author to send anything.
     let missed = world.say(0, 10, None).id;
     world.cut(links[0]);
     world.run(5 * SECOND);
     world.restart(1, MINUTE);
-    world.nodes[1].mesh_mut().resume(&delivered);
+    let now = world.nodes[1].clocks(world.now);
+    world.nodes[1].mesh_mut().resume(now, &delivered);
     world.link(1, 0);
     world.run(10 * SECOND);
-    let pulled = world.costs.pulled;
+    let fetched = world.costs.fetched;
     world.run(2 * MINUTE);
     assert_eq!(world.heard(1), [missed]);
     assert_eq!(
-        world.costs.pulled, pulled,
-        "its own message is not pulled again"
+        world.costs.fetched, fetched,
+        "its own message is not fetched again"
     );
 }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
-use easypeers_proto::wire::frame::{ChunkRequest, Pushed, RouteError, Sealed};
+use easypeers_proto::wire::frame::{ChunkRequest, RouteError, Sealed};
 use easypeers_proto::{MessageId, PeerId};
 use rand::RngExt;
 
@@ -53,27 +53,38 @@ fn a_broadcast_reaches_everybody_once() {
 #[test]
 fn a_broadcast_waits_for_the_first_link_and_then_gives_up() {
     let mut world = World::new(2, 6, 12);
-    let first = world.publish(0);
+    let call = world.broadcast(0, b"hello");
     world.run(Duration::from_secs(9));
+    assert_eq!(world.answer(0, call), None);
     world.link(0, 1);
     world.run(Duration::from_secs(1));
-    assert_eq!(world.delivered(1, first), 1);
-    let published = |world: &World, at: usize, wanted: MessageId| {
-        let mut events = world.nodes[at].events.iter();
-        events.any(|event| matches!(event, Output::Published(message) if message.id == wanted))
+    let [id] = world.heard(1)[..] else {
+        panic!("{:?}", world.heard(1));
     };
-    assert!(published(&world, 0, first));
-    let mut alone = World::new(1, 6, 13);
-    let id = alone.publish(0);
-    alone.run(Duration::from_secs(11));
-    assert!(!published(&alone, 0, id));
+    assert_eq!(world.answer(0, call), Some(&Ok(Answer::Sent(id))));
+    let mut alone = World::new(2, 6, 13);
     let call = alone.broadcast(0, b"hello");
     alone.run(Duration::from_secs(11));
     assert_eq!(alone.answer(0, call), Some(&Err(Failure::NoLink)));
-    alone.add(0);
     alone.link(0, 1);
-    alone.run(Duration::from_secs(1));
-    assert_eq!(alone.heard(1), [], "both were given up");
+    alone.run(Duration::from_secs(10));
+    assert_eq!(
+        (alone.heard(1), alone.missed(1)),
+        (vec![], 0),
+        "it has left no gap"
+    );
+}
+
+/// It has a number, so dropping it would leave a gap in the log.
+#[test]
+fn a_signed_broadcast_outlasts_a_long_wait_for_a_link() {
+    let mut world = World::new(2, 6, 12);
+    let id = world.publish(0);
+    world.run(Duration::from_secs(60));
+    assert_eq!(world.unconfirmed(), [id]);
+    world.link(0, 1);
+    world.run(Duration::from_secs(1));
+    assert_eq!((world.heard(1), world.unconfirmed()), (vec![id], vec![]));
 }
 
 #[test]
@@ -85,14 +96,7 @@ fn a_message_of_another_time_or_of_oneself_is_refused() {
         let mut message = world.message(origin, Kind::Broadcast, b"old");
         Arc::get_mut(&mut message).unwrap().time_ms -= offset;
         let id = message.id;
-        let input = Input::Gossip(crate::broadcast::Arrival {
-            link,
-            hops: 0,
-            pushed: Pushed::Flood,
-            has: Vec::new(),
-            message,
-        });
-        world.input(1, input);
+        world.push(1, link, message);
         assert_eq!(world.delivered(1, id), 0);
     }
     assert_eq!(world.nodes[1].rejected(), 2);
@@ -328,7 +332,7 @@ fn an_author_that_keeps_to_its_rate_is_never_refused() {
         4,
         std::env::var("S").map_or(29, |seed| seed.parse().unwrap()),
     );
-    // A message is also pulled if a link changes, or if the tree's links are much slower than the
+    // A message is also fetched if a link changes, or if the links of its path are much slower than the
     // others.
     world.drops_walks = true;
     world.latency = Some(Duration::from_millis(50));
@@ -344,7 +348,7 @@ fn an_author_that_keeps_to_its_rate_is_never_refused() {
         }
     }
     world.run(Duration::from_secs(2));
-    assert_eq!(world.costs.pulled, 0);
+    assert_eq!(world.costs.fetched, 0);
     for (at, node) in world.nodes.iter().enumerate().skip(1) {
         let heard = world.heard(at);
         assert_eq!(heard.len(), sent.len());

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::crypto::place::{Lane, Place};
+use easypeers_proto::crypto::place::{Lane, Order};
 use easypeers_proto::wire::frame::Frame;
 use rand::RngExt;
 
@@ -29,11 +29,6 @@ pub(super) fn chain(count: usize, seed: u64) -> (World, Vec<LinkId>) {
     (world, links)
 }
 
-/// Without these frames, a gap stays open until the next digest.
-const fn repairs_quickly(frame: &Frame) -> bool {
-    matches!(frame, Frame::Missed(_) | Frame::Summary(_))
-}
-
 #[test]
 fn small_and_large_broadcasts_keep_their_order() {
     let (mut world, _) = chain(4, 80);
@@ -46,16 +41,23 @@ fn small_and_large_broadcasts_keep_their_order() {
     world.run(5 * SECOND);
     for at in 1..4 {
         assert_eq!(world.heard(at), sent, "node {at}");
-        assert_eq!(world.nodes[at].late, []);
+        assert_eq!(world.missed(at), 0);
+    }
+}
+
+/// The key of a latest message.
+fn key_of(message: &Signed) -> Option<u32> {
+    match message.place?.order {
+        Order::Latest(key) => Some(key),
+        Order::After(_) => None,
     }
 }
 
 /// With or without loss, on links that are replaced all the time.
 #[test]
 #[ignore = "slow"]
-fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
+fn everything_arrives_once_and_in_order() {
     const NODES: usize = 12;
-    let (mut all, mut late) = (0, 0);
     for seed in 100..148 {
         let mut world = World::new(NODES, 4, seed);
         world.connect_randomly(4);
@@ -64,7 +66,7 @@ fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
         for step in 0..300 {
             let from = world.rng.random_range(0..3);
             let size = PAYLOAD_SIZES[world.rng.random_range(0..PAYLOAD_SIZES.len())];
-            // Members keep 1 MiB for each other, and nothing older can be repaired.
+            // This stays well within what members keep for each other.
             let kept: usize = sent
                 .iter()
                 .map(|message: &Arc<Signed>| message.bytes.len())
@@ -91,36 +93,27 @@ fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
             let mut highest = Vec::new();
             for id in &heard {
                 let message = sent.iter().find(|message| message.id == *id).unwrap();
-                let key = match message.place {
-                    Some(Place::Latest(key)) => Some(key),
-                    _ => None,
-                };
-                let lane = (message.origin, key);
+                let lane = (message.origin, key_of(message));
                 let is_behind = (highest.iter())
                     .any(|(other, sequence)| *other == lane && *sequence > message.sequence);
-                assert_eq!(is_behind, node.late.contains(id), "node {at}");
-                assert!(!is_behind || key.is_none(), "an older value at node {at}");
+                assert!(!is_behind, "out of order at node {at}");
                 highest.push((lane, message.sequence));
             }
             for message in sent.iter().filter(|message| message.origin != node.me) {
                 let is_replaced = sent.iter().any(|newer| {
-                    (newer.origin, newer.place) == (message.origin, message.place)
+                    (newer.origin, key_of(newer)) == (message.origin, key_of(message))
                         && !newer.is_ordered()
                         && newer.sequence > message.sequence
                 });
                 assert!(is_replaced || once.contains(&message.id), "lost at {at}");
             }
-            if seed % 4 < 3 {
-                all += heard.len();
-                late += node.late.len();
-            }
+            assert_eq!(world.missed(at), 0, "node {at}");
         }
     }
-    assert!(late * 100 < all, "{late} of {all} were late");
 }
 
 #[test]
-fn a_lost_message_is_asked_for_before_its_time_is_up() {
+fn a_lost_message_is_fetched_within_two_seconds() {
     let (mut world, _) = chain(3, 81);
     let first = world.say(0, 10, None).id;
     world.run(SECOND);
@@ -135,22 +128,43 @@ fn a_lost_message_is_asked_for_before_its_time_is_up() {
 }
 
 #[test]
-fn after_two_seconds_later_messages_go_on_and_the_missing_one_is_late() {
-    let (mut world, _) = chain(2, 82);
-    world.nodes[0].drops = repairs_quickly;
+fn a_message_that_nobody_can_supply_is_reported_and_later_ones_follow() {
+    let (mut world, links) = chain(3, 82);
+    let first = world.say(0, 10, None).id;
     world.run(SECOND);
     world.loss = 1.0;
-    let lost = world.say(0, 10, None).id;
+    let lost = world.say(0, 10, None);
+    world.nodes[0].mesh_mut().discard(&lost);
     world.loss = 0.0;
     let held = world.say(0, 10, None).id;
     let cursor = world.say(0, 10, Some("cursor")).id;
-    world.run(2 * SECOND);
-    assert_eq!(world.heard(1), [cursor]);
-    world.run(100 * MS);
-    assert_eq!(world.heard(1), [cursor, held]);
+    world.run(200 * MS);
+    assert_eq!(world.heard(1), [first, cursor]);
+    world.run(7 * SECOND);
+    world.push(1, links[0], lost);
     world.run(40 * SECOND);
-    assert_eq!(world.heard(1), [cursor, held, lost]);
-    assert_eq!(world.nodes[1].late, [lost]);
+    for at in [1, 2] {
+        assert_eq!(world.heard(at), [first, cursor, held], "node {at}");
+        assert_eq!(world.missed(at), 1, "node {at}");
+    }
+}
+
+#[test]
+fn a_lost_large_message_is_reported_within_seconds() {
+    let (mut world, _) = chain(3, 79);
+    world.piece = 100 * MS;
+    world.say(0, 1 << 20, None);
+    let next = world.say(0, 10, None).id;
+    world.run(SECOND);
+    world.crash(0);
+    world.run(15 * SECOND);
+    for at in [1, 2] {
+        assert_eq!(
+            (world.heard(at), world.missed(at)),
+            (vec![next], 1),
+            "node {at}"
+        );
+    }
 }
 
 #[test]
@@ -198,37 +212,34 @@ fn a_peer_that_leaves_gets_what_was_held() {
 #[test]
 fn what_exceeds_the_room_waits_no_longer() {
     let (mut world, _) = chain(2, 84);
-    world.nodes[0].drops = repairs_quickly;
+    // The author's positions keep offering a message that it never sends.
+    world.nodes[0].drops = |frame| matches!(frame, Frame::Want(_));
+    world.say(0, 10, None);
     world.run(SECOND);
+    world.nodes[1].events.clear();
     world.loss = 1.0;
     world.say(0, 10, None);
     world.loss = 0.0;
-    let sent = [7 << 20; 3].map(|size| world.say(0, size, None).id);
-    let mut first_whole = None;
+    let sent = [13 << 20; 3].map(|size| world.say(0, size, None).id);
+    let end = world.now + 25 * SECOND;
     while world.heard(1).is_empty() {
+        assert!(world.now < end, "it has waited for the gap");
         world.run(10 * MS);
         world.nodes[1].mesh().check(2);
-        if world.unconfirmed().len() < 3 {
-            first_whole.get_or_insert(world.now);
-        }
     }
-    assert_eq!(world.heard(1), sent);
-    assert!(world.now < first_whole.unwrap() + 1900 * MS);
+    assert_eq!((world.heard(1), world.missed(1)), (sent.to_vec(), 1));
 }
 
 #[test]
-fn beacons_lookups_and_authors_without_order_hold_nothing_up() {
+fn beacons_and_lookups_hold_nothing_up() {
     let (mut world, _) = chain(2, 85);
     let first = world.say(0, 10, None).id;
-    // They take numbers, and need not arrive.
+    // They belong to no log, and need not arrive.
     world.message(0, Kind::Beacon, b"");
     world.message(0, Kind::Lookup, &[0; 20]);
     let second = world.say(0, 10, None).id;
-    world.message(1, Kind::Broadcast, b"never sent");
-    let unordered = world.publish(1);
     world.run(100 * MS);
     assert_eq!(world.heard(1), [first, second]);
-    assert_eq!(world.heard(0), [unordered]);
 }
 
 #[test]

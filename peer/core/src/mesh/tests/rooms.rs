@@ -1,13 +1,11 @@
-//! What broadcasts cost in small rooms, and kinds that only some members can pass on.
+//! What broadcasts cost in small rooms, and which paths they take.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::place::Lane;
 
-use crate::mesh::{Input, Pace};
-use crate::message::Signed;
+use crate::mesh::Input;
 use crate::peer::Output;
 use crate::peer::world::{Costs, World};
 
@@ -58,7 +56,7 @@ fn costs(count: usize, hertz: u32) -> [f64; 4] {
     world.run(3 * SECOND);
     for (at, node) in world.nodes.iter().enumerate() {
         let others = (before + sent) as usize / count * (count - 1);
-        assert_eq!((world.heard(at).len(), node.late.len()), (others, 0));
+        assert_eq!((world.heard(at).len(), world.missed(at)), (others, 0));
         assert_eq!(node.rejected(), 0);
     }
     each
@@ -79,61 +77,63 @@ fn in_a_busy_room_each_receiver_gets_one_copy() {
 }
 
 #[test]
-fn in_a_busy_room_the_root_sets_the_pace_and_the_others_pass_its_packets_on() {
-    let mut world = room(20, 56);
-    talk(&mut world, 5, 3);
-    world.run(SECOND);
-    let paces = |world: &World, at: usize, message: &Signed| -> Vec<Pace> {
-        let node = &world.nodes[at];
-        let pace = |link| node.mesh().pace(world.now, link, Some(message)).unwrap();
-        node.links().into_iter().map(pace).collect()
-    };
-    let own: Vec<_> = (0..20)
-        .map(|at| world.message(at, Kind::Broadcast, b"own"))
-        .collect();
-    let leads = |at: &usize| {
-        paces(&world, *at, &own[*at])
-            .iter()
-            .all(|pace| !pace.is_upward)
-    };
-    let [root] = (0..20).filter(leads).collect::<Vec<_>>()[..] else {
-        panic!("not one root");
-    };
-    let tick = paces(&world, root, &own[root])[0].gap;
-    let (message, chunks) = (Arc::clone(&own[root]), Vec::new());
-    world.input(root, Input::Publish { message, chunks });
-    world.run(SECOND);
-    for at in (0..20).filter(|at| *at != root) {
-        assert!(
-            paces(&world, at, &own[root])
-                .iter()
-                .all(|pace| pace.gap < tick)
-        );
-        let (up, down): (Vec<Pace>, Vec<Pace>) =
-            (paces(&world, at, &own[at]).iter()).partition(|pace| pace.is_upward);
-        assert!(up.len() == 1 && up[0].gap < tick);
-        assert!(down.iter().all(|pace| pace.gap > tick));
+fn an_author_that_keeps_sending_reaches_everybody_in_the_fewest_hops_with_one_copy() {
+    let mut world = World::new(20, 6, 56);
+    (world.drops_walks, world.latency) = (true, Some(Duration::from_millis(30)));
+    let steps = [1, 3, 8];
+    for at in 0..20 {
+        for step in steps {
+            world.link(at, (at + step) % 20);
+        }
     }
+    world.run(5 * SECOND);
+    talk(&mut world, 2, 10);
+    world.costs = Costs::default();
+    world.nodes.iter_mut().for_each(|node| node.events.clear());
+    let sent = talk(&mut world, 2, 5);
+    world.run(SECOND);
+    // The fewest hops to the node that is this far ahead in the ring.
+    let mut fewest = [u8::MAX; 20];
+    fewest[0] = 0;
+    for hops in 0..4 {
+        for at in 0..20 {
+            for step in steps.into_iter().flat_map(|step| [step, 20 - step]) {
+                if fewest[at] == hops {
+                    let next = &mut fewest[(at + step) % 20];
+                    *next = (*next).min(hops + 1);
+                }
+            }
+        }
+    }
+    for (at, node) in world.nodes.iter().enumerate() {
+        assert!(world.heard(at).len() as u64 >= sent / 20 * 19, "node {at}");
+        for event in &node.events {
+            if let Output::Broadcast { message, hops, .. } = event {
+                let author = world
+                    .nodes
+                    .iter()
+                    .position(|node| node.me == message.origin)
+                    .unwrap();
+                assert_eq!(
+                    *hops,
+                    fewest[(at + 20 - author) % 20],
+                    "from {author} to {at}"
+                );
+            }
+        }
+    }
+    let copies = world.costs.copies as f64 / (sent * 19) as f64;
+    assert!(copies < 1.05, "{copies:.2} copies for a delivery");
 }
 
 #[test]
-fn in_a_room_that_its_links_cover_an_author_sends_directly_and_at_once() {
+fn in_a_room_that_its_links_cover_an_author_sends_directly() {
     let mut world = World::new(4, 6, 55);
     for (a, b) in [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)] {
         world.link(a, b);
     }
     world.run(5 * SECOND);
     let sent = talk(&mut world, 60, 5);
-    for at in 0..4 {
-        let own = world.message(at, Kind::Broadcast, b"own");
-        let node = &world.nodes[at];
-        let gap = |link| {
-            node.mesh()
-                .pace(world.now, link, Some(&own))
-                .map(|pace| pace.gap)
-        };
-        assert!((node.links().into_iter()).all(|link| gap(link) == Some(Duration::ZERO)));
-    }
     world.run(SECOND);
     let events = world.nodes.iter().flat_map(|node| &node.events);
     let direct = events.filter(|event| matches!(event, Output::Broadcast { hops: 1, .. }));
@@ -158,14 +158,14 @@ fn a_quiet_room_floods_and_a_stall_does_not_make_a_busy_one_quiet() {
 
 /// The member with the most links in the tree.
 fn innermost(world: &World) -> usize {
-    let eager = |at: &usize| {
+    let degree = |at: &usize| {
         let node = &world.nodes[*at];
         let links = node.links().into_iter();
         links
-            .filter(|link| node.mesh().broadcast.is_eager(*link))
+            .filter(|link| node.mesh().broadcast.tree.has(*link))
             .count()
     };
-    (0..world.nodes.len()).max_by_key(eager).unwrap()
+    (0..world.nodes.len()).max_by_key(degree).unwrap()
 }
 
 #[test]
@@ -177,18 +177,18 @@ fn a_member_that_delays_or_drops_inside_the_tree_is_routed_around() {
         let culprit = innermost(&world);
         world.nodes[culprit].delay = delay;
         sent += talk(&mut world, 5, 30);
-        world.costs.pulled = 0;
+        world.costs.fetched = 0;
         let later = talk(&mut world, 5, 20);
         assert!(
-            world.costs.pulled < later * 19 / 50,
-            "{} pulled",
-            world.costs.pulled
+            world.costs.fetched < later * 19 / 50,
+            "{} fetched",
+            world.costs.fetched
         );
         world.run(SECOND * 3 / 2);
         for (at, node) in world.nodes.iter().enumerate() {
             let others = (sent + later) as usize / 20 * 19;
             assert_eq!(
-                (world.heard(at).len(), node.late.len()),
+                (world.heard(at).len(), world.missed(at)),
                 (others, 0),
                 "node {at}"
             );
@@ -203,11 +203,11 @@ fn a_member_that_delays_or_drops_inside_the_tree_is_routed_around() {
 }
 
 #[test]
-fn a_member_whose_copy_is_lost_hears_of_it_although_the_message_names_it() {
+fn a_member_whose_copy_is_lost_hears_of_it_from_its_other_neighbours() {
     for lost in 0..6 {
         let mut world = room(20, 59);
         talk(&mut world, 5, 3);
-        // After a pause, an author sends to all its neighbours and names them.
+        // After a pause, an author sends to all its neighbours.
         world.run(11 * SECOND);
         world.dead = vec![world.nodes[7].links()[lost]];
         let id = world.say(7, 50, None).id;
@@ -230,7 +230,7 @@ fn the_last_words_of_a_member_get_past_a_parent_that_drops_them() {
     world.dead = links
         .iter()
         .copied()
-        .filter(|link| mesh.broadcast.is_eager(*link))
+        .filter(|link| mesh.broadcast.tree.has(*link))
         .collect();
     assert!(world.dead.len() < links.len());
     let id = world.say(7, 50, None).id;
@@ -286,14 +286,14 @@ fn broadcasts_of_a_channel_are_repaired_and_count_towards_the_rate_of_their_auth
     let id = world.say_in(Lane(1), 0, 10, None).id;
     world.loss = 0.0;
     world.run(40 * SECOND);
-    assert!(world.nodes.iter().all(|node| node.mesh().knows(&id)));
+    assert!(world.nodes[1..].iter().all(|node| node.released == [id]));
     let link = world.nodes[1].links()[0];
     let mut accepted = 0;
     for _ in 0..1000 {
         let message = world.sign(5, Kind::Broadcast, Lane(1), &[0; 10], None);
         let id = message.id;
         world.push(1, link, message);
-        accepted += usize::from(world.nodes[1].mesh().knows(&id));
+        accepted += usize::from(world.nodes[1].released.contains(&id));
     }
     assert_eq!(accepted, 400);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
 use easypeers_proto::crypto::place::Lane;
-use easypeers_proto::wire::frame::Pushed;
+use easypeers_proto::wire::frame::Way;
 use easypeers_proto::{MessageId, PeerId};
 
 use crate::broadcast::Arrival;
@@ -23,14 +23,9 @@ impl Node {
 }
 
 impl World {
-    /// A message without a place in any order.
+    /// Signs the next message of a node's plain lane, without sending it.
     pub(super) fn message(&mut self, from: usize, kind: Kind, payload: &[u8]) -> Arc<Signed> {
-        Arc::new(Signed {
-            kind,
-            bytes: payload.into(),
-            payload: 0..payload.len(),
-            ..self.nodes[from].sign(self.now, Kind::Beacon, (Lane::PLAIN, None), b"")
-        })
+        self.sign(from, kind, Lane::PLAIN, payload, None)
     }
 
     pub(super) fn publish(&mut self, from: usize) -> MessageId {
@@ -77,15 +72,14 @@ impl World {
         signed
     }
 
-    /// A neighbour floods this message to a node.
+    /// A neighbour pushes this message to a node.
     pub(super) fn push(&mut self, at: usize, link: LinkId, message: Arc<Signed>) {
-        let arrival = Arrival {
-            link,
+        let way = Way {
             hops: 1,
-            pushed: Pushed::Flood,
-            has: Vec::new(),
-            message,
+            born_ms: message.time_ms,
+            ..Way::default()
         };
+        let arrival = Arrival { link, way, message };
         self.input(at, Input::Gossip(arrival));
     }
 

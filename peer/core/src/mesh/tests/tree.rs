@@ -1,4 +1,4 @@
-//! The tree of broadcasts, when links come and go.
+//! The tree that carries the broadcasts of occasional authors, when links come and go.
 
 use std::time::Duration;
 
@@ -37,10 +37,10 @@ fn publish(world: &mut World, from: usize) -> MessageId {
 }
 
 /// The links of the tree at this node.
-fn eager(world: &World, at: usize) -> Vec<LinkId> {
+fn tree_links(world: &World, at: usize) -> Vec<LinkId> {
     let mesh = world.nodes[at].mesh();
     let links = mesh.neighbors.others(None).into_iter();
-    links.filter(|id| mesh.broadcast.is_eager(*id)).collect()
+    links.filter(|id| mesh.broadcast.tree.has(*id)).collect()
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_message_takes_one_way_to_everybody() {
 }
 
 #[test]
-fn a_quiet_room_floods_unless_it_is_large_and_then_summaries_repair_what_a_crash_loses() {
+fn a_quiet_room_floods_unless_it_is_large_and_then_positions_repair_what_a_crash_loses() {
     for (size, copies) in [(16, 25..50), (300, 15..21)] {
         let mut world = grown(61);
         world.drops_walks = true;
@@ -67,7 +67,9 @@ fn a_quiet_room_floods_unless_it_is_large_and_then_summaries_repair_what_a_crash
             world.say(from, 50, None);
             world.run(Duration::from_millis(400));
         }
-        let inner = (0..16).max_by_key(|at| eager(&world, *at).len()).unwrap();
+        let inner = (0..16)
+            .max_by_key(|at| tree_links(&world, *at).len())
+            .unwrap();
         let deliveries = |world: &mut World| {
             let from = (inner + 8) % 16;
             let (message, chunks) = (world.message(from, Kind::Broadcast, b"hi"), Vec::new());
@@ -91,7 +93,7 @@ fn a_quiet_room_floods_unless_it_is_large_and_then_summaries_repair_what_a_crash
 /// The links of the tree. Both ends of each must agree.
 fn tree(world: &World) -> Vec<LinkId> {
     let mut ends: Vec<LinkId> = (0..world.nodes.len())
-        .flat_map(|at| eager(world, at))
+        .flat_map(|at| tree_links(world, at))
         .collect();
     ends.sort_unstable();
     assert!(
@@ -108,7 +110,7 @@ fn where_a_link_of_the_tree_is_lost_another_takes_its_place() {
         let mut world = grown(seed);
         world.drops_walks = true;
         assert_eq!(tree(&world).len(), 15);
-        world.cut(eager(&world, 2)[0]);
+        world.cut(tree_links(&world, 2)[0]);
         let id = publish(&mut world, 11);
         world.run(Duration::from_secs(3));
         assert!((0..16).all(|at| at == 11 || world.delivered(at, id) == 1));
@@ -145,7 +147,7 @@ fn lied_to(generation: u64, cost: u32, members: u8) -> World {
     }
     world.run(Duration::from_secs(3));
     // The liar says nothing else about the tree.
-    world.nodes[0].drops = |frame| matches!(frame, Frame::Tree(_) | Frame::Summary(_));
+    world.nodes[0].drops = |frame| matches!(frame, Frame::Tree(_));
     let place = Tree::new(
         generation,
         cost,
@@ -190,8 +192,8 @@ fn a_false_root_does_not_outlive_the_liar() {
 #[test]
 fn a_neighbour_whose_generation_is_early_gets_everything_and_counts_later() {
     let mut world = lied_to(STARTED_MS + 10_000, 0, 2);
-    let ends = |world: &World| (1..64).map(|at| eager(world, at).len()).sum::<usize>();
-    // The others have a tree of their own, and each of the six links to node 0 is eager too.
+    let ends = |world: &World| (1..64).map(|at| tree_links(world, at).len()).sum::<usize>();
+    // The others have a tree of their own, and each of the six links to node 0 is in it too.
     assert_eq!(ends(&world), 2 * 62 + 6);
     world.run(Duration::from_secs(8));
     // Now these six links are part of the tree.
@@ -263,8 +265,8 @@ fn a_new_link_joins_the_tree_only_in_place_of_another() {
     let mut world = World::new(2, 4, 67);
     let link = world.link(0, 1);
     world.run(Duration::from_secs(1));
-    assert_eq!(eager(&world, 0), [link]);
-    assert_eq!(eager(&world, 1), [link]);
+    assert_eq!(tree_links(&world, 0), [link]);
+    assert_eq!(tree_links(&world, 1), [link]);
 }
 
 #[test]
@@ -297,7 +299,7 @@ fn a_busy_room_exchanges_links_that_are_outside_its_tree() {
         world.run(Duration::from_secs(90));
         for turn in 0..1500 {
             let links: Vec<_> = world.ends.keys().copied().collect();
-            let tree: Vec<_> = (0..40).flat_map(|at| eager(&world, at)).collect();
+            let tree: Vec<_> = (0..40).flat_map(|at| tree_links(&world, at)).collect();
             publish(&mut world, turn % 40);
             world.run(Duration::from_millis(80));
             for link in links

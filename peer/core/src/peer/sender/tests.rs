@@ -1,7 +1,6 @@
 //! Tests of the sender's queueing, ordering and timeouts, without a network.
 
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::crypto::place::Place;
 use easypeers_proto::wire::frame::Neighbor;
 
 use super::*;
@@ -77,7 +76,6 @@ impl Test {
                 Event::Publish(message, chunks) => published = Some((message, chunks.len())),
                 Event::Answer(call, result) => assert!(self.answers.insert(call, result).is_none()),
                 Event::Cut(data) => self.cut = Some(data),
-                Event::Keep(id) => self.sender.on_published(id, Ok(())),
                 Event::RequestConfirmation => {}
             }
         }
@@ -128,7 +126,7 @@ impl Test {
     fn texts(&mut self) -> Vec<String> {
         std::iter::from_fn(|| {
             let (message, _) = self.next()?;
-            self.sender.on_published(message.id, Ok(()));
+            self.sender.on_published(message.id);
             Some(String::from_utf8(message.payload().to_vec()).unwrap())
         })
         .collect()
@@ -142,7 +140,7 @@ fn a_caller_is_answered_when_its_broadcast_is_sent() {
     let (message, chunks) = test.next().unwrap();
     assert_eq!((message.kind, chunks), (Kind::Broadcast, 0));
     assert!(test.answer(answer).is_none(), "the mesh has not sent it");
-    test.sender.on_published(message.id, Ok(()));
+    test.sender.on_published(message.id);
     assert_eq!(test.answer(answer).unwrap(), Ok(Answer::Sent(message.id)));
 }
 
@@ -176,8 +174,8 @@ fn broadcasts_go_out_in_the_order_of_their_calls() {
         };
         sent.push(next.1);
         assert!(test.answer(answer).is_none(), "the mesh has not sent it");
-        test.sender.on_published(next.0.id, Err(Failure::TooFast));
-        assert_eq!(test.answer(answer).unwrap(), Err(Failure::TooFast));
+        test.sender.on_published(next.0.id);
+        assert_eq!(test.answer(answer).unwrap(), Ok(Answer::Sent(next.0.id)));
     }
     assert_eq!(sent, [0, 3, 0, 1024, 0, 2, 0, 0]);
 }
@@ -238,8 +236,8 @@ fn the_latest_takes_turns_with_a_long_queue() {
     for _ in 0..6 {
         let _answer = test.send("-", Some("cursor"));
         let (message, _) = test.next().unwrap();
-        test.sender.on_published(message.id, Ok(()));
-        let is_latest = matches!(message.place, Some(Place::Latest(_)));
+        test.sender.on_published(message.id);
+        let is_latest = message.log.unwrap().is_latest();
         assert_eq!(is_latest, message.payload() == b"-");
         sent.extend_from_slice(message.payload());
     }
@@ -257,7 +255,7 @@ fn thousands_of_broadcasts_wait_and_another_lane_passes_them_in_its_own_order() 
     test.now += OVERTAKE_DELAY;
     for expected in ["12", "plain", "a", "plain", "plain"] {
         let (message, _) = test.next().unwrap();
-        test.sender.on_published(message.id, Ok(()));
+        test.sender.on_published(message.id);
         assert_eq!(message.payload(), expected.as_bytes());
     }
 }

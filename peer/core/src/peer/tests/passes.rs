@@ -9,7 +9,7 @@ use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::pass::{Login, Pass, sign};
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::crypto::record::{Claims, Record};
-use easypeers_proto::wire::frame::{Members, Pushed};
+use easypeers_proto::wire::frame::{Members, Way};
 use serde_json::json;
 
 use super::room::Room;
@@ -285,9 +285,11 @@ fn a_member_cannot_bring_in_the_record_and_the_messages_of_somebody_without_a_go
             .sign(world.now, Kind::Broadcast, (Lane::PLAIN, None), b"hello")
             .into();
         let gossip = Outgoing::Gossip {
-            hops: 1,
-            pushed: Pushed::Flood,
-            has: Vec::new(),
+            way: Way {
+                hops: 1,
+                born_ms: node.clocks(world.now).wall_ms,
+                ..Way::default()
+            },
             message,
         };
         world.send(1, link, Arrival::Frame(gossip));

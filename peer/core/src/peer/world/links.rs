@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Frame, Gossip, Pushed};
+use easypeers_proto::wire::frame::{Frame, Gossip};
 use rand::RngExt;
 
 use super::World;
@@ -35,11 +35,9 @@ pub(crate) struct Costs {
     /// Copies of broadcasts that have arrived, including duplicates.
     pub(crate) copies: u64,
     /// Copies of broadcasts that a neighbour requested, as opposed to those that were pushed.
-    pub(crate) pulled: u64,
+    pub(crate) fetched: u64,
     /// Frames of direct messages that went to all neighbours.
     pub(crate) flooded: u64,
-    /// Comparisons of broadcast digests that found a difference.
-    pub(crate) digest_replies: u64,
 }
 
 impl Costs {
@@ -47,8 +45,6 @@ impl Costs {
         let mut bytes = Vec::new();
         match frame {
             Outgoing::Frame(frame) => {
-                self.digest_replies +=
-                    u64::from(matches!(frame, Frame::Digest(digest) if digest.reply));
                 let is_direct = matches!(
                     frame,
                     Frame::Route(_) | Frame::Direct(_) | Frame::Receipt(_) | Frame::Latest(_)
@@ -56,17 +52,10 @@ impl Costs {
                 self.talk += u64::from(is_direct || frame.is_about_members());
                 frame.encode(&mut bytes);
             }
-            Outgoing::Gossip {
-                hops,
-                pushed,
-                has,
-                message,
-            } => {
+            Outgoing::Gossip { way, message } => {
                 self.talk += u64::from(message.kind != Kind::Beacon);
                 let gossip = Gossip {
-                    hops: *hops,
-                    pushed: *pushed,
-                    has: has.clone(),
+                    way: *way,
                     envelope: Arc::clone(&message.bytes),
                 };
                 Frame::from(gossip).encode(&mut bytes);
@@ -207,12 +196,7 @@ impl World {
         let mut sent = self.now;
         if let Arrival::Frame(frame) = &mut arrival {
             match frame {
-                Outgoing::Gossip { .. } if self.full.contains(&link) => {
-                    let node = &mut self.nodes[from];
-                    return node
-                        .peer
-                        .handle(node.clocks(self.now), Input::Dropped(link));
-                }
+                Outgoing::Gossip { .. } if self.full.contains(&link) => return,
                 Outgoing::Gossip { .. } if self.loss > 0.0 && self.rng.random_bool(self.loss) => {
                     return;
                 }
@@ -260,26 +244,15 @@ impl World {
         let input = match frame {
             Outgoing::Gossip { .. } if node.is_deaf => return,
             Outgoing::Frame(frame) if (node.drops)(&frame) => return,
-            Outgoing::Gossip {
-                hops,
-                pushed,
-                has,
-                message,
-            } => {
+            Outgoing::Gossip { way, message } => {
                 costs.copies += 1;
-                costs.pulled += u64::from(pushed == Pushed::Pulled);
-                let id = message.id;
-                if node.mesh().knows(&id) {
-                    return self.input(at, Input::Duplicate { link, id });
+                costs.fetched += u64::from(way.is_fetched);
+                let headline = broadcast::Headline::new(link, way, &message);
+                if let Some(refusal) = node.mesh().refusal(node.clocks(self.now), &headline) {
+                    return self.input(at, Input::Refused(headline, refusal));
                 }
                 node.received += message.payload().len();
-                let arrival = broadcast::Arrival {
-                    link,
-                    hops,
-                    pushed,
-                    has,
-                    message,
-                };
+                let arrival = broadcast::Arrival { link, way, message };
                 let may_wait = node.mesh().may_defer_check(self.now - node.slept, &arrival);
                 costs.checks += u64::from(!may_wait);
                 Input::Gossip(arrival)

@@ -373,10 +373,8 @@ impl World {
         // `SameMesh` never becomes an output of the peer, so it is observed here.
         while let Some(output) = node.peer.mesh.poll_output() {
             node.has_met_own_mesh |= matches!(output, mesh::Output::SameMesh);
-            if let mesh::Output::Deliver { message, .. }
-            | mesh::Output::DeliverLarge { message, .. } = &output
-            {
-                node.released.push(message.id);
+            if let mesh::Output::Deliver(delivery) = &output {
+                node.released.push(delivery.message.id);
             }
             node.peer.on_mesh(output, &tab);
         }
@@ -504,6 +502,17 @@ impl World {
             _ => None,
         });
         heard.collect()
+    }
+
+    /// How many broadcasts a node has reported to its application as lost.
+    pub(crate) fn missed(&self, at: usize) -> u64 {
+        let events = self.nodes[at].events.iter();
+        events
+            .map(|event| match event {
+                Output::Missed(count) => *count,
+                _ => 0,
+            })
+            .sum()
     }
 
     pub(crate) fn degree(&self, at: usize) -> usize {

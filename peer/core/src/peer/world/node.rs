@@ -117,8 +117,6 @@ pub(crate) struct Node {
     /// reported removing this node as crashed.
     pub(crate) list_changes: Vec<(char, PeerId)>,
     pub(super) answers: HashMap<Call, Result<Answer, Failure>>,
-    /// Broadcasts that the node delivered out of order.
-    pub(crate) late: Vec<MessageId>,
     /// Every host that the node has seen, in order.
     pub(crate) hosts: Vec<PeerId>,
     /// Bytes of broadcasts and direct messages that the node has received. Duplicate copies of a
@@ -180,7 +178,6 @@ impl Node {
             events: Vec::new(),
             list_changes: Vec::new(),
             answers: HashMap::new(),
-            late: Vec::new(),
             hosts: Vec::new(),
             received: 0,
             sent: 0,
@@ -308,11 +305,6 @@ impl Node {
                     "answered twice"
                 );
             }
-            Output::Broadcast {
-                message,
-                is_late: true,
-                ..
-            } => self.late.push(message.id),
             Output::Host => {
                 let host = self
                     .peer

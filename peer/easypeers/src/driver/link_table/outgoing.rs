@@ -67,10 +67,4 @@ impl LinkTable {
             .filter(|entry| entry.lingers_until.is_none());
         entry.map(|entry| &*entry.outbox)
     }
-
-    /// Whether broadcasts of our own were dropped for a slow neighbour since the last call.
-    pub(in crate::driver) fn has_lost_own(&self, link: LinkId) -> bool {
-        let entry = self.links.get(&link);
-        entry.is_some_and(|entry| entry.outbox.has_lost_own())
-    }
 }

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use easypeers_core::mesh::{Input, LinkId};
+use easypeers_core::mesh::LinkId;
 use easypeers_core::message::{Class, Signed};
 use easypeers_core::peer::{Origin, Outgoing, Output, Pieces, Turn};
 use easypeers_core::reasons::{CloseReason, Explanation};

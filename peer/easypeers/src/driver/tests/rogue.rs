@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::{Content, Draft, Kind};
+use easypeers_proto::crypto::place::{LogId, Place};
 use easypeers_proto::crypto::{Identity, TopicKey};
 use easypeers_proto::wire::description::PeerKind;
-use easypeers_proto::wire::frame::{Ack, Frame, Gossip, Keys, Neighbor, Ping, Pushed, Who};
+use easypeers_proto::wire::frame::{Ack, Frame, Gossip, Keys, Neighbor, Ping, Way, Who};
 use easypeers_proto::wire::stream::write_extended;
 use easypeers_proto::{InfoHash, PeerId};
 use tokio::time::Instant;
@@ -30,6 +31,8 @@ pub(super) struct Rogue {
     /// What it received: frames or, from a peer that takes it for one of Easypeers 1, messages.
     pub(super) frames: Vec<Vec<u8>>,
     clock: rt::Clock,
+    /// How many messages it has signed outside its log, and in it.
+    signed: [AtomicU64; 2],
 }
 
 impl Rogue {
@@ -74,6 +77,7 @@ impl Rogue {
             receiver,
             frames: Vec::new(),
             clock: rt::Clock::start(),
+            signed: Default::default(),
         };
         while !rogue.read().await {}
         rogue
@@ -136,12 +140,22 @@ impl Rogue {
 
     pub(super) async fn gossip(&self, envelope: &[u8]) {
         let gossip = Gossip {
-            hops: 0,
-            pushed: Pushed::Flood,
-            has: Vec::new(),
+            way: Way {
+                born_ms: self.clock.wall_ms(),
+                ..Way::default()
+            },
             envelope: envelope.into(),
         };
         self.send(gossip).await;
+    }
+
+    /// A time before any that a test gives to a message.
+    fn epoch(&self) -> u64 {
+        self.clock.started_ms() - 600_000
+    }
+
+    pub(super) fn log(&self) -> LogId {
+        LogId::new(self.address(), self.epoch(), false)
     }
 
     /// A broadcast of this member, `age_ms` old.
@@ -156,15 +170,14 @@ impl Rogue {
         payload: &[u8],
         age_ms: i64,
     ) -> Vec<u8> {
-        static SEQUENCE: AtomicU64 = AtomicU64::new(1);
         let time_ms = self.clock.wall_ms().checked_add_signed(-age_ms).unwrap();
-        // The epoch is before any time that a test gives.
-        let numbers = (
-            self.clock.started_ms() - 600_000,
-            SEQUENCE.fetch_add(1, Ordering::Relaxed),
-        );
+        // No message waits for another, so a refused one holds nothing up.
+        let place = (!matches!(kind, Kind::Beacon | Kind::Lookup)).then_some(Place::FIRST);
+        let before = self.signed[usize::from(place.is_some())].fetch_add(1, Ordering::Relaxed);
+        let numbers = (self.epoch(), before + 1);
         Draft {
             content,
+            place,
             ..Draft::new(kind, numbers, time_ms, payload)
         }
         .sign(&self.identity)

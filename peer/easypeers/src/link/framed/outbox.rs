@@ -115,8 +115,6 @@ struct Queue {
     /// Number and bytes of all broadcasts that wait, small and large.
     broadcasts: usize,
     broadcast_bytes: usize,
-    /// Whether our own broadcasts were dropped since the last call of [`Outbox::has_lost_own`].
-    has_lost_own: bool,
     /// The total bytes in the queue.
     waiting: usize,
     /// The bytes in flight, which have left the queue and are not acknowledged yet.
@@ -243,11 +241,6 @@ impl Outbox {
             self.changed.notify_one();
         }
         dropped
-    }
-
-    /// Whether broadcasts of our own were dropped since the last call.
-    pub(crate) fn has_lost_own(&self) -> bool {
-        std::mem::take(&mut self.lock().has_lost_own)
     }
 
     /// Whether a broadcast of our own with this size would be sent soon, without causing any frame
@@ -404,10 +397,8 @@ impl Queue {
         while self.broadcasts > 0
             && (self.broadcasts >= MAX_FRAMES || self.broadcast_bytes + frame.len() > MAX_BYTES)
         {
-            let least = self.drop_least(class);
-            self.has_lost_own |= least.unwrap_or(class) >= Class::OwnBulk;
             dropped += 1;
-            if least.is_none() {
+            if self.drop_least(class).is_none() {
                 return dropped;
             }
         }

@@ -118,10 +118,7 @@ async fn what_matters_least_is_dropped_first() {
     assert_eq!(push(QUARTER, Class::Control, None, 7), 0);
     assert_eq!(push(2 * QUARTER, Class::OwnBulk, BOB, 8), 2 * QUARTER);
     assert_eq!(push(QUARTER, Class::Forwarded, None, 9), QUARTER);
-    assert!(!outbox.has_lost_own());
     assert_eq!(push(1, Class::OwnBulk, BOB, 8), 1, "the oldest of them");
-    assert!(outbox.has_lost_own());
-    assert!(!outbox.has_lost_own(), "since then");
     let kept = drain(&outbox).await.into_iter();
     let kept = kept.fold([0; 10], |mut kept, (byte, count)| {
         kept[usize::from(byte)] += count;
