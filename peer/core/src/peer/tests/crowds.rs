@@ -184,11 +184,11 @@ fn writes_that_overload_delays_are_not_sent_twice() {
         // On an overloaded machine, the timers are late too.
         step_with(&mut world, 3 * STEP, 9);
     }
-    let pulled = (world.costs.pulled - before.pulled) as f64 / 200.0 / 200.0;
+    let fetched = (world.costs.fetched - before.fetched) as f64 / 200.0 / 200.0;
     let took = world.now - start;
-    println!("{pulled:.3} pulled copies for each key and member, in {took:?}");
+    println!("{fetched:.3} fetched copies for each key and member, in {took:?}");
     assert!(took > 8 * SECOND, "the room was not overloaded");
-    assert!(pulled < 0.02);
+    assert!(fetched < 0.02);
 }
 
 /// Twelve members that have come in one after the other, and have not opened a state. Their links
