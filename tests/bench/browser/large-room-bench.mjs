@@ -71,7 +71,7 @@ try {
   show('links over the WebSocket fallback, %', 100 * transports.filter(it => it !== 'webrtc').length / transports.length, 1)
   const quiet = { cpu: crowd.cpuMs(), at: performance.now() }
   let missing = await broadcast(peers, 'at rest')
-  // The summaries and probes that follow are part of the cost.
+  // The positions and probes that follow are part of the cost.
   await delay(5000)
   const extraCpu = crowd.cpuMs() - quiet.cpu - restCpu * peers * (performance.now() - quiet.at) / 1000
   show('CPU time for each of these broadcasts and peer, µs', 1000 * extraCpu / broadcasts / peers)
