@@ -1,7 +1,7 @@
 //! What a rogue hears: messages to repeat, requests for its own messages, and what its
 //! neighbour did because of the attack.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use easypeers::link::{LinkEvent, LinkReceiver};
@@ -65,7 +65,7 @@ pub(super) struct Heard {
     /// A large one.
     pub(super) manifest: Option<MessageId>,
     /// Our messages that the neighbour is made to ask for.
-    pub(super) offered: BTreeMap<Address, Arc<[u8]>>,
+    pub(super) offered: HashMap<Address, Arc<[u8]>>,
     pub(super) effects: Effects,
 }
 
@@ -131,8 +131,10 @@ impl Heard {
                 SignalKind::Refusal => {}
             },
             Frame::Want(want) => {
-                let part = (want.log, want.after + 1)..=(want.log, want.through);
-                let ours = self.offered.extract_if(part, |_, _| true);
+                let part = want.after + 1..=want.through;
+                let ours = self
+                    .offered
+                    .extract_if(|(log, number), _| *log == want.log && part.contains(number));
                 let ours: Vec<_> = ours.map(|(_, ours)| gossip(ours, true)).collect();
                 effects.served += ours.len() as u64;
                 effects.misled += u64::from(ours.is_empty());

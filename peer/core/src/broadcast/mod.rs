@@ -55,6 +55,8 @@ mod paths;
 mod positions;
 pub(crate) mod publisher;
 mod strangers;
+#[cfg(test)]
+mod tests;
 mod traffic;
 
 use std::cmp::Reverse;

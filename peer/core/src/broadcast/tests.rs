@@ -1,36 +1,84 @@
 //! Tests of one member's broadcast state, without a mesh.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{
-    Digest, Frame, IHave, MAX_MESSAGES, Ping, Pong, Pull, Pushed, Summary, Tree,
-};
+use easypeers_proto::crypto::place::{LogId, Order, Place};
+use easypeers_proto::wire::frame::{Frame, Ping, Pong, Position, Positions, Want, Way, Wish};
 use easypeers_proto::{MessageId, PeerId};
 use rand::{RngExt, SeedableRng};
 
+use super::logs::MAX_BYTES;
 use super::{Arrival, Broadcast, Input, Output};
 use crate::message::{LinkId, Signed};
 use crate::neighbors::{self, Neighbors};
 use crate::random::Random;
 use crate::rate::AUTHOR_RATE;
 use crate::testing::{clocks, link_up, message, neighbors};
-use crate::time::{Mono, Now};
+use crate::time::Mono;
+
+const SECOND: Duration = Duration::from_secs(1);
 
 /// A message whose author is far away.
 fn arrival(link: LinkId, message: &Arc<Signed>) -> Input {
-    pushed(link, message, 9, Pushed::Flood)
+    gossip(link, message, 9, false)
 }
 
-fn pushed(link: LinkId, message: &Arc<Signed>, hops: u8, pushed: Pushed) -> Input {
-    Input::Gossip(Arrival {
-        link,
+fn gossip(link: LinkId, message: &Arc<Signed>, hops: u8, is_fetched: bool) -> Input {
+    let way = Way {
         hops,
-        pushed,
-        has: Vec::new(),
-        message: Arc::clone(message),
-    })
+        cost: 4,
+        born_ms: message.time_ms,
+        is_fetched,
+    };
+    let message = Arc::clone(message);
+    Input::Gossip(Arrival { link, way, message })
+}
+
+/// The position of a neighbour that keeps all messages up to this number.
+fn position(log: LogId, have: u64) -> Position {
+    Position {
+        log,
+        have,
+        kept: u32::try_from(have).unwrap_or(u32::MAX),
+        cost: 0,
+        wish: Wish::Open,
+        born_ms: 0,
+    }
+}
+
+fn positions(link: LinkId, list: Vec<Position>, answers: bool) -> Input {
+    Input::Positions(
+        link,
+        Positions {
+            list,
+            answers,
+            ..Positions::default()
+        },
+    )
+}
+
+/// Asks for the whole log of this message.
+fn want(message: &Signed) -> Want {
+    Want {
+        log: message.log.unwrap(),
+        after: 0,
+        through: u64::MAX,
+        since_ms: 0,
+    }
+}
+
+/// Changes a message, and moves it to the log that it then belongs to.
+fn edited(mut message: Arc<Signed>, edit: impl FnOnce(&mut Signed)) -> Arc<Signed> {
+    let signed = Arc::get_mut(&mut message).unwrap();
+    edit(signed);
+    signed.place.take_if(|_| signed.kind == Kind::Beacon);
+    signed.log = signed
+        .place
+        .map(|place| place.log(signed.origin, signed.epoch));
+    message
 }
 
 /// A member and the links to its neighbours.
@@ -71,12 +119,65 @@ impl Member {
         self.broadcast.take_outputs()
     }
 
+    /// Lets time pass without running any timer. The tables expire once a minute, as in a mesh.
     fn pass(&mut self, time: Duration) {
+        let minute = self.now.as_secs() / 60;
         self.now += time;
-        self.broadcast.expire(self.now);
+        if self.now.as_secs() / 60 > minute {
+            self.broadcast.expire(clocks(self.now));
+        }
     }
 
-    /// A message of this author, sent now. It was signed by keys that nobody else has seen.
+    /// The neighbour on this link sends its positions in the logs of these messages, and answers each WANT. Other neighbours stay silent. Returns the member's outputs of this much time.
+    fn catch_up(&mut self, link: LinkId, messages: &[Arc<Signed>], time: Duration) -> Vec<Output> {
+        let tops: BTreeMap<_, _> = (messages.iter())
+            .map(|message| (message.log.unwrap(), message.sequence))
+            .collect();
+        let list = tops.into_iter().map(|(log, have)| position(log, have));
+        let mut inputs = VecDeque::from([positions(link, list.collect(), false)]);
+        let (end, mut outputs) = (self.now + time, Vec::new());
+        loop {
+            if inputs.is_empty() {
+                let Some(due) = self.broadcast.deadline().filter(|due| *due <= end) else {
+                    self.now = end;
+                    return outputs;
+                };
+                self.now = self.now.max(due);
+            }
+            for output in self.handle(inputs.pop_front().unwrap_or(Input::Timeout)) {
+                if let Some((_, want)) = as_want(&output).filter(|(to, _)| *to == link) {
+                    let part = messages.iter().filter(|message| {
+                        message.log == Some(want.log)
+                            && (want.after + 1..=want.through).contains(&message.sequence)
+                    });
+                    let part: Vec<_> = part.take(256).collect();
+                    inputs.extend(part.iter().map(|message| gossip(link, message, 9, true)));
+                    let last = part.last().map(|last| position(want.log, last.sequence));
+                    inputs.extend(last.map(|last| positions(link, vec![last], true)));
+                }
+                outputs.push(output);
+            }
+        }
+    }
+
+    /// Runs the timers of this much time, in which no neighbour answers.
+    fn run(&mut self, time: Duration) -> Vec<Output> {
+        self.catch_up(self.links[0], &[], time)
+    }
+
+    /// The numbers of the messages with which the member answers a WANT for the log of this one.
+    fn kept(&mut self, message: &Signed) -> Vec<u64> {
+        let outputs = self
+            .handle(Input::Want(self.links[0], want(message)))
+            .into_iter();
+        let sent = outputs.filter_map(|output| match output {
+            Output::SendGossip { message, .. } => Some(message.sequence),
+            _ => None,
+        });
+        sent.collect()
+    }
+
+    /// A message of this author, sent now. It waits for no other message.
     fn message(&mut self, author: u64, epoch: u64, sequence: u64) -> Arc<Signed> {
         let mut origin = [0; 20];
         origin[..8].copy_from_slice(&author.to_be_bytes());
@@ -92,7 +193,8 @@ impl Member {
             time_ms: clocks(self.now).wall_ms,
             user: None,
             lane: template.lane,
-            place: None,
+            log: Some(LogId::new(PeerId::new(origin), epoch, false)),
+            place: Some(Place::FIRST),
             bytes: Arc::clone(&template.bytes),
             payload: template.payload.clone(),
         })
@@ -100,8 +202,27 @@ impl Member {
 }
 
 fn delivered(outputs: &[Output]) -> usize {
-    let delivered = |output: &&Output| matches!(output, Output::Deliver { .. });
+    let delivered = |output: &&Output| matches!(output, Output::Deliver(_));
     outputs.iter().filter(delivered).count()
+}
+
+fn as_want(output: &Output) -> Option<(LinkId, Want)> {
+    match output {
+        Output::Send {
+            links,
+            frame: Frame::Want(want),
+            ..
+        } => Some((links[0], *want)),
+        _ => None,
+    }
+}
+
+fn missed(outputs: &[Output]) -> u64 {
+    let counts = outputs.iter().map(|output| match output {
+        Output::Missed(_, count) => *count,
+        _ => 0,
+    });
+    counts.sum()
 }
 
 fn penalized(outputs: &[Output], link: LinkId) -> bool {
@@ -149,9 +270,8 @@ fn only_the_tree_of_a_quiet_room_does_without_early_probes() {
             let message = member.message(1, 1, sequence);
             member.handle(arrival(member.links[0], &message));
         }
-        let probes = member
-            .broadcast
-            .warrants_early_probe(member.now, &member.template);
+        let message = member.message(1, 1, 101);
+        let probes = member.broadcast.warrants_early_probe(member.now, &message);
         assert_eq!(probes, expected, "{members} members, {rate} a second");
     }
 }
@@ -179,14 +299,14 @@ fn a_new_author_is_heard_while_others_are_invented() {
         member.pass(Duration::from_micros(500));
         let junk = member.message(author, 1, 1);
         let hops = (author % 3) as u8;
-        taken += delivered(&member.handle(pushed(liar, &junk, hops, Pushed::Flood)));
+        taken += delivered(&member.handle(gossip(liar, &junk, hops, false)));
     }
     assert!(taken < 800, "{taken}");
     let far = member.message(20_000, 1, 1);
     let copies = [one, one, other, one].map(|link| delivered(&member.handle(arrival(link, &far))));
     assert_eq!(copies, [0, 0, 1, 0], "two neighbours have it");
     let near = member.message(30_000, 1, 1);
-    let near = pushed(one, &near, 1, Pushed::Flood);
+    let near = gossip(one, &near, 1, false);
     assert_eq!(delivered(&member.handle(near)), 1, "next to a neighbour");
 }
 
@@ -196,10 +316,8 @@ fn a_newcomer_in_a_busy_mesh_blames_nobody() {
     for author in 0..20_000 {
         let message = member.message(author, 1, 1);
         for link in member.links.clone() {
-            if !member.broadcast.knows(&message.id) {
-                let outputs = member.handle(arrival(link, &message));
-                assert!(!penalized(&outputs, link), "author {author}");
-            }
+            let outputs = member.handle(arrival(link, &message));
+            assert!(!penalized(&outputs, link), "author {author}");
         }
         member.pass(Duration::from_millis(2));
     }
@@ -223,9 +341,8 @@ fn who_invents_authors_is_let_go_and_who_passes_them_on_is_not() {
         }
     }
     assert!(blamed > 10_000, "{blamed}");
-    let mut neighbor = first.message(0, 1, 1);
     let peer = first.neighbors.up_peer(first.links[1]).unwrap();
-    Arc::get_mut(&mut neighbor).unwrap().origin = peer;
+    let neighbor = edited(first.message(0, 1, 1), |message| message.origin = peer);
     let outputs = first.handle(arrival(first.links[1], &neighbor));
     assert_eq!(delivered(&outputs), 1, "a member that joined is heard");
 }
@@ -243,83 +360,144 @@ fn invented_authors_do_not_push_out_what_is_kept_for_others() {
         member.handle(arrival(flooder, &junk));
         member.pass(Duration::from_millis(1));
     }
-    let ids = vec![message.id];
-    let sent = member.handle(Input::Pull(honest, Pull { ids }));
-    assert_eq!(sent.len(), 1, "{sent:?}");
+    assert_eq!(member.kept(&message), [1]);
 }
 
-/// Announces these messages for an immediate pull, and answers the member's pulls.
-fn catch_up(member: &mut Member, link: LinkId, messages: &[Arc<Signed>]) -> usize {
-    let mut count = 0;
-    for some in messages.chunks(MAX_MESSAGES) {
-        let ids = some.iter().map(|message| message.id).collect();
-        let asked = member.handle(Input::IHave(link, IHave { ids, pull: true }));
-        for output in asked {
-            let Output::Send {
-                frame: Frame::Pull(pull),
-                ..
-            } = output
-            else {
-                panic!("{output:?}");
-            };
-            for message in some.iter().filter(|some| pull.ids.contains(&some.id)) {
-                let input = pushed(link, message, 9, Pushed::Pulled);
-                count += delivered(&member.handle(input));
-            }
-        }
-    }
-    count
-}
-
-/// Each neighbour compares its digest at a time of its own, and has invented authors to offer as
-/// well.
 #[test]
-fn a_new_author_is_caught_up_with_once_most_neighbours_have_offered_it() {
-    let mut member = Member::new(5, 16);
-    member.pass(Duration::from_secs(600));
-    let missed = [member.message(0, 1, 1)];
-    let mut authors = 1..;
-    let copies = [0, 0, 1, 2].map(|at| {
-        let link = member.links[at];
-        member.pass(Duration::from_secs(10));
-        member.handle(Input::Timeout);
-        // This exceeds the allowance for strangers, which is 500 at first and then 100 in ten
-        // seconds.
-        let count = if authors.start == 1 { 600 } else { 200 };
-        let junk = authors.by_ref().take(count);
-        let junk: Vec<_> = junk.map(|author| member.message(author, 1, 1)).collect();
-        assert!(catch_up(&mut member, link, &junk) < count);
-        catch_up(&mut member, link, &missed)
-    });
-    assert_eq!(copies, [0, 0, 0, 1]);
+fn a_busy_author_does_not_push_out_a_quiet_one() {
+    let mut member = Member::new(1, 21);
+    let link = member.links[0];
+    let quiet = [1, 2, 3].map(|number| member.message(1, 1, number));
+    for message in &quiet {
+        member.handle(arrival(link, message));
+    }
+    member.template = message(0, 16_000);
+    for number in 1..=(3 * MAX_BYTES / 16_000) as u64 {
+        member.pass(SECOND / 20);
+        let busy = member.message(2, 1, number);
+        assert_eq!(delivered(&member.handle(arrival(link, &busy))), 1);
+        member.broadcast.check(&member.neighbors);
+    }
+    assert_eq!(member.kept(&quiet[0]), [1, 2, 3]);
+    let busy = member.message(2, 1, 1);
+    assert!(
+        member.kept(&busy)[0] > 500,
+        "its own messages have made room"
+    );
+}
+
+#[test]
+fn replaced_latest_values_take_no_space() {
+    let mut member = Member::new(1, 22);
+    let link = member.links[0];
+    let value = |member: &mut Member, number, key| {
+        edited(member.message(1, 1, number), |message| {
+            message.place = Some(Place {
+                order: Order::Latest(key),
+                ..Place::FIRST
+            });
+        })
+    };
+    for number in 1..=1000 {
+        member.pass(SECOND / 20);
+        let message = value(&mut member, number, u32::from(number > 1));
+        assert_eq!(delivered(&member.handle(arrival(link, &message))), 1);
+    }
+    let first = value(&mut member, 1, 0);
+    assert_eq!(member.kept(&first), [1, 1000], "the last value of each key");
+    let log = member.broadcast.logs.get(first.log.unwrap()).unwrap();
+    assert_eq!(log.bytes, 2 * super::log::weight(&first));
+}
+
+#[test]
+fn a_false_position_neither_hides_a_message_nor_reports_a_loss() {
+    // The liar offers messages and never sends them, or says that they are gone.
+    for (have, kept) in [(1000, 1000), (1000, 0), (u64::MAX, 0), (u64::MAX, 1)] {
+        let mut member = Member::new(3, 23);
+        let [honest, liar, _] = member.links[..] else {
+            panic!()
+        };
+        member.run(10 * SECOND);
+        let mut said = vec![member.message(1, 1, 1)];
+        let mut outputs = member.handle(arrival(honest, &said[0]));
+        let born_ms = clocks(member.now).wall_ms;
+        let lies = [said[0].log.unwrap(), LogId(2)].map(|log| Position {
+            kept,
+            born_ms,
+            ..position(log, have)
+        });
+        outputs.extend(member.handle(positions(liar, lies.into(), false)));
+        outputs.extend(member.run(60 * SECOND));
+        said.push(member.message(1, 1, 2));
+        outputs.extend(member.handle(arrival(honest, &said[1])));
+        // The push of this one is lost.
+        said.push(member.message(1, 1, 3));
+        outputs.extend(member.catch_up(honest, &said, 3 * SECOND));
+        assert_eq!(delivered(&outputs), 3, "{have}, {kept}");
+        outputs.extend(member.run(60 * SECOND));
+        assert_eq!(missed(&outputs), 0, "{have}, {kept}");
+    }
+}
+
+#[test]
+fn a_loss_that_two_neighbours_confirm_is_reported_once_without_another_message() {
+    let mut member = Member::new(3, 24);
+    member.run(10 * SECOND);
+    let first = member.message(1, 1, 1);
+    member.handle(arrival(member.links[0], &first));
+    let gone = Position {
+        kept: 0,
+        born_ms: first.time_ms,
+        ..position(first.log.unwrap(), 5)
+    };
+    for link in [member.links[0], member.links[1]] {
+        member.handle(positions(link, vec![gone], false));
+    }
+    assert!(missed(&member.run(3 * SECOND)) > 0);
+    assert_eq!(missed(&member.run(60 * SECOND)), 0);
+}
+
+/// The first neighbour uses up the allowance for authors that only one neighbour knows.
+#[test]
+fn a_new_author_is_fetched_once_two_neighbours_have_offered_it() {
+    let mut member = Member::new(3, 16);
+    let [liar, one, other] = member.links[..] else {
+        panic!()
+    };
+    member.run(600 * SECOND);
+    let junk: Vec<_> = (1..1000)
+        .map(|author| member.message(author, 1, 1))
+        .collect();
+    assert!(delivered(&member.catch_up(liar, &junk, SECOND)) < 600);
+    let said = [member.message(0, 1, 1)];
+    member.handle(positions(
+        one,
+        vec![position(said[0].log.unwrap(), 1)],
+        false,
+    ));
+    let outputs = member.catch_up(other, &said, 10 * SECOND);
+    assert_eq!(delivered(&outputs), 1);
 }
 
 #[test]
 fn what_an_author_said_in_minutes_is_caught_up_with_at_once() {
     let mut member = Member::new(1, 7);
     let link = member.links[0];
-    let said: Vec<_> = (1..=256).map(|at| member.message(1, 1, at)).collect();
-    assert_eq!(catch_up(&mut member, link, &said), 256);
-    let next = member.message(1, 1, 257);
+    let said: Vec<_> = (1..=3000).map(|at| member.message(1, 1, at)).collect();
+    member.pass(60 * SECOND);
+    assert_eq!(delivered(&member.catch_up(link, &said, SECOND)), 3000);
+    let next = member.message(1, 1, 3001);
     assert_eq!(delivered(&member.handle(arrival(link, &next))), 1);
 }
 
-/// Old sequence numbers arrive last, because live messages come first and digests list the latest
-/// messages first.
 #[test]
 fn what_was_missed_for_a_minute_is_caught_up_with_while_its_author_goes_on() {
     let mut member = Member::new(1, 15);
     let link = member.links[0];
     let said: Vec<_> = (1..=3000).map(|at| member.message(1, 1, at)).collect();
-    let (latest, missed) = said.split_last().unwrap();
-    assert_eq!(delivered(&member.handle(arrival(link, latest))), 1);
-    let mut count = 0;
-    for some in missed.rchunks(MAX_MESSAGES) {
-        count += catch_up(&mut member, link, some);
-        member.pass(Duration::from_secs(1));
-    }
-    assert_eq!(count, missed.len());
-    assert_eq!(catch_up(&mut member, link, &said), 0, "once");
+    assert_eq!(delivered(&member.handle(arrival(link, &said[2999]))), 1);
+    assert_eq!(delivered(&member.catch_up(link, &said, SECOND)), 2999);
+    assert_eq!(delivered(&member.catch_up(link, &said, SECOND)), 0, "once");
 }
 
 /// Lets a neighbour replay old messages. Returns whether it was penalized.
@@ -352,72 +530,63 @@ fn a_neighbour_with_a_wrong_clock_may_pass_on_what_others_with_that_clock_say() 
 }
 
 #[test]
-fn a_message_that_is_asked_for_twice_at_once_is_sent_once() {
+fn an_answer_is_limited_and_its_price_is_known_beforehand() {
     let mut member = Member::new(1, 9);
-    let link = member.links[0];
-    let message = member.message(1, 1, 1);
-    member.handle(arrival(link, &message));
-    let ids = vec![message.id; MAX_MESSAGES];
-    let pull = Pull { ids };
-    assert_eq!(member.broadcast.answer_len(&pull), message.bytes.len());
-    let sent = member.handle(Input::Pull(link, pull));
-    assert_eq!(sent.len(), 1, "{sent:?}");
+    let said: Vec<_> = (1..=300).map(|at| member.message(1, 1, at)).collect();
+    for message in &said {
+        member.handle(arrival(member.links[0], message));
+    }
+    assert_eq!(
+        member.broadcast.answer_len(&want(&said[0])),
+        256 * said[0].bytes.len()
+    );
+    assert_eq!(member.kept(&said[0]), Vec::from_iter(1..=256));
 }
 
+/// A member accepts twice what an author may send while its messages are kept. Fetching is faster than the author's rate, so the author gets no penalty for that.
 #[test]
-fn an_author_may_say_no_more_by_having_others_ask_for_it() {
+fn what_is_fetched_of_an_author_is_limited_but_is_not_its_fault() {
     let mut member = Member::new(1, 8);
     let link = member.links[0];
-    let said: Vec<_> = (1..=5000).map(|at| member.message(1, 1, at)).collect();
-    let taken = catch_up(&mut member, link, &said);
-    assert!(taken < 500, "{taken}");
+    let author = member.neighbors.up_peer(link).unwrap();
+    let most = 2 * (AUTHOR_RATE.burst + 300.0 * AUTHOR_RATE.per_second) as usize;
+    let said = (1..most as u64 + 2000)
+        .map(|at| edited(member.message(1, 1, at), |message| message.origin = author));
+    let said: Vec<_> = said.collect();
+    let outputs = member.catch_up(link, &said, SECOND);
+    let taken = delivered(&outputs);
+    assert!((most..most + 200).contains(&taken), "{taken}");
+    assert!(!penalized(&outputs, link));
 }
-
-/// The messages of these tests are dated from here.
-const START: Now = Now {
-    mono: Mono::ZERO,
-    wall_ms: 0,
-};
 
 #[test]
 fn a_message_is_delivered_once_and_passed_on_to_the_others() {
-    let mut rng = Random::seed_from_u64(1);
-    let mut neighbors = neighbors(6);
-    let mut broadcast = Broadcast::new(0, AUTHOR_RATE, Duration::ZERO);
-    let links = [1, 2, 3].map(|at| link_up(&mut neighbors, &mut rng, at, 2));
-    for link in links {
-        broadcast.handle(START, &neighbors, Input::LinkUp(link));
-    }
-    broadcast.take_outputs();
-    let message = message(1, 10);
-    for link in links {
-        broadcast.handle(START, &neighbors, arrival(link, &message));
-    }
+    let mut member = Member::new(3, 1);
+    let message = member.message(1, 1, 1);
     let (mut delivered, mut to) = (0, Vec::new());
-    for output in broadcast.take_outputs() {
-        match output {
-            Output::Deliver { .. } => delivered += 1,
-            Output::SendGossip { links, .. } => to.extend(links),
-            Output::AuthorSeen { .. } => {}
-            other => panic!("{other:?}"),
+    for link in member.links.clone() {
+        for output in member.handle(arrival(link, &message)) {
+            match output {
+                Output::Deliver(_) => delivered += 1,
+                Output::SendGossip { links, .. } => to.extend(links),
+                Output::AuthorSeen(_) => {}
+                other => panic!("{other:?}"),
+            }
         }
     }
     assert_eq!(delivered, 1);
-    assert_eq!(to, links[1..]);
-    assert_eq!(broadcast.counters().duplicates, 2);
+    assert_eq!(to, member.links[1..]);
+    assert_eq!(member.broadcast.counters().duplicates, 2);
 }
 
 #[test]
 fn an_author_that_says_too_much_is_not_passed_on() {
-    let mut rng = Random::seed_from_u64(2);
-    let mut neighbors = neighbors(6);
-    let mut broadcast = Broadcast::new(0, AUTHOR_RATE, Duration::ZERO);
-    let link = link_up(&mut neighbors, &mut rng, 1, 2);
-    broadcast.handle(START, &neighbors, Input::LinkUp(link));
-    for at in 0..500 {
-        broadcast.handle(START, &neighbors, arrival(link, &message(at + 1, 10)));
+    let mut member = Member::new(1, 2);
+    for number in 1..=500 {
+        let message = member.message(1, 1, number);
+        member.handle(arrival(member.links[0], &message));
     }
-    let counters = broadcast.counters();
+    let counters = member.broadcast.counters();
     assert_eq!(counters.delivered, 2 * AUTHOR_RATE.burst as u64);
     assert_eq!(counters.rejected, 500 - counters.delivered);
 }
@@ -445,120 +614,28 @@ fn a_message_is_passed_on_whatever_way_it_is_said_to_have_come() {
     let mut member = Member::new(3, 12);
     for hops in [0, 63, 64, u8::MAX] {
         let message = member.message(hops.into(), 1, 1);
-        let out = member.handle(pushed(member.links[0], &message, hops, Pushed::Flood));
+        let out = member.handle(gossip(member.links[0], &message, hops, false));
         let passed_on = |output: &Output| matches!(output, Output::SendGossip { .. });
         assert!(out.iter().any(passed_on), "{hops}: {out:?}");
-    }
-}
-
-/// Lets the first neighbour compare a window, in which it has `count` messages of new authors.
-/// Returns how many of them the member accepts, and how many it announces to other neighbours.
-fn compare_with_strangers(member: &mut Member, to_ms: u64, count: u32) -> (usize, usize) {
-    let link = member.links[0];
-    member.pass(Duration::from_secs(1));
-    let digest = Digest {
-        from_ms: 0,
-        to_ms,
-        count,
-        xor_hash: 1,
-        reply: false,
-        ids: Vec::new(),
-    };
-    if member.handle(Input::Digest(link, digest)).is_empty() {
-        return (0, 0);
-    }
-    let (mut accepted, mut out) = (0, Vec::new());
-    for _ in 0..count {
-        let author = member.rng.random();
-        let mut message = member.message(author, 1, 1);
-        Arc::get_mut(&mut message).unwrap().time_ms = to_ms - 1;
-        let ids = vec![message.id];
-        member.handle(Input::IHave(link, IHave { ids, pull: true }));
-        out.extend(member.handle(pushed(link, &message, 9, Pushed::Pulled)));
-        accepted += usize::from(member.broadcast.knows(&message.id));
-    }
-    member.pass(Duration::from_secs(1));
-    out.extend(member.handle(Input::Timeout));
-    let announced = out.iter().map(|output| match output {
-        Output::Send {
-            frame: Frame::IHave(have),
-            ..
-        } => have.ids.len(),
-        _ => 0,
-    });
-    (accepted, announced.sum())
-}
-
-#[test]
-fn unwanted_history_leaves_allowance_for_current_messages() {
-    let member = &mut Member::new(2, 15);
-    let started_ms = clocks(Mono::ZERO).wall_ms;
-    member.handle(Input::Compare(member.links[0]));
-    let parts = (1..=4).map(|part| compare_with_strangers(member, started_ms - part * 10_000, 256));
-    let announced: usize = parts.map(|(_, announced)| announced).sum();
-    let current = compare_with_strangers(member, started_ms + 3000, 100);
-    assert_eq!(current, (100, 100));
-    assert!(announced < 128, "{announced} old messages were announced");
-    // The rest of the history arrives with later comparisons.
-    member.pass(Duration::from_secs(30));
-    let (accepted, _) = compare_with_strangers(member, started_ms - 20_000, 256);
-    assert_eq!(accepted, 256);
-    assert_eq!(member.broadcast.counters().rejected, 0);
-}
-
-/// Resynchronising pulls an author's messages faster than its rate limit allows.
-#[test]
-fn an_author_is_not_to_blame_for_what_we_ask_it_for() {
-    let mut member = Member::new(1, 13);
-    let link = member.links[0];
-    let author = member.neighbors.up_peer(link).unwrap();
-    let said = (1..=1000).map(|at| {
-        let mut message = member.message(1, 1, at);
-        Arc::get_mut(&mut message).unwrap().origin = author;
-        message
-    });
-    let said: Vec<_> = said.collect();
-    for some in said.chunks(MAX_MESSAGES) {
-        let ids = some.iter().map(|message| message.id).collect();
-        member.handle(Input::IHave(link, IHave { ids, pull: true }));
-        for message in some {
-            let out = member.handle(pushed(link, message, 0, Pushed::Pulled));
-            assert!(!penalized(&out, link), "message {}", message.sequence);
-        }
     }
 }
 
 /// A member that hears no beacons drops its neighbours.
 #[test]
 fn nobody_can_be_left_out_of_a_beacon() {
-    for asked in [false, true] {
+    for is_fetched in [false, true] {
         let mut member = Member::new(2, 14);
-        let mut beacon = member.message(1, 1, 1);
-        Arc::get_mut(&mut beacon).unwrap().kind = Kind::Beacon;
-        let ids = vec![beacon.id];
-        if asked {
-            // Any other message that is pulled like this would only be announced to the neighbours.
-            member.handle(Input::IHave(member.links[0], IHave { ids, pull: true }));
-        }
-        let arrival = Arrival {
-            link: member.links[0],
-            hops: 1,
-            pushed: if asked { Pushed::Pulled } else { Pushed::Flood },
-            has: vec![crate::message::prefix_of(
-                member
-                    .neighbors
-                    .up_peer(member.links[1])
-                    .unwrap()
-                    .as_bytes(),
-            )],
-            message: beacon,
-        };
-        let mut out = member.handle(Input::Gossip(arrival)).into_iter();
-        let passing = out.find_map(|output| match output {
-            Output::Beacon(passing) => Some(passing),
+        let beacon = edited(member.message(1, 1, 1), |message| {
+            message.kind = Kind::Beacon
+        });
+        let mut out = member
+            .handle(gossip(member.links[0], &beacon, 1, is_fetched))
+            .into_iter();
+        let arrival = out.find_map(|output| match output {
+            Output::Beacon(arrival) => Some(arrival),
             _ => None,
         });
-        let out = member.handle(Input::PassOn(passing.unwrap()));
+        let out = member.handle(Input::PassOn(arrival.unwrap()));
         let goes_on = |output: &Output| matches!(output, Output::SendGossip { .. });
         assert!(out.iter().any(goes_on), "{out:?}");
     }
@@ -574,8 +651,9 @@ fn a_beacon_is_heard_although_its_number_was_used_before() {
     };
     let first = member.message(1, 1, 7);
     member.handle(arrival(liar, &first));
-    let mut beacon = member.message(1, 1, 7);
-    Arc::get_mut(&mut beacon).unwrap().kind = Kind::Beacon;
+    let beacon = edited(member.message(1, 1, 7), |message| {
+        message.kind = Kind::Beacon
+    });
     let out = member.handle(arrival(honest, &beacon));
     assert!(matches!(out[..], [Output::Beacon(_)]), "{out:?}");
 }
@@ -583,25 +661,15 @@ fn a_beacon_is_heard_although_its_number_was_used_before() {
 /// An author signed two messages with one sequence number. We have one, and our neighbour has the
 /// other.
 #[test]
-fn what_cannot_be_accepted_is_asked_for_once() {
+fn what_cannot_be_accepted_is_not_asked_for() {
     let mut member = Member::new(2, 17);
     let [one, other] = member.links[..] else {
         panic!()
     };
     let [first, second] = [1, 1].map(|sequence| member.message(1, 1, sequence));
     member.handle(arrival(one, &first));
-    let mut asked = 0;
-    for _ in 0..3 {
-        let ids = vec![second.id];
-        let out = member.handle(Input::IHave(other, IHave { ids, pull: true }));
-        if !out.is_empty() {
-            asked += 1;
-            let out = member.handle(pushed(other, &second, 0, Pushed::Pulled));
-            assert!(!penalized(&out, other));
-        }
-        member.pass(Duration::from_secs(30));
-    }
-    assert_eq!(asked, 1);
+    let out = member.catch_up(other, &[second], 90 * SECOND);
+    assert_eq!(out.iter().find_map(as_want), None);
 }
 
 #[test]
@@ -633,51 +701,18 @@ fn a_neighbour_that_answers_probes_late_is_not_waited_for() {
         Some(member.now)
     );
     for link in member.links.clone() {
-        let ids = vec![message(1, 10).id];
-        member.handle(Input::IHave(link, IHave { ids, pull: false }));
+        member.handle(positions(link, vec![position(LogId(2), 1)], false));
     }
-    let mut asked = 0;
-    while asked < 2 {
-        member.now = member.broadcast.deadline(&member.neighbors).unwrap();
-        assert!(member.now < Duration::from_secs(65), "{:?}", member.now);
-        asked += member.handle(Input::Timeout).len();
-    }
-}
-
-#[test]
-fn a_message_that_the_parent_announces_is_pulled_at_once_although_others_announced_it_first() {
-    let mut member = Member::new(0, 19);
-    let receive = |member: &mut Member, link, summary| {
-        let mut outputs = member.handle(Input::Summary(link, summary));
-        outputs.extend(member.handle(Input::Timeout));
-        let summaries = outputs.into_iter().filter_map(|output| match output {
-            Output::Send {
-                links,
-                frame: Frame::Summary(summary),
-                ..
-            } => Some((links, summary)),
-            _ => None,
-        });
-        summaries.collect::<Vec<_>>()
-    };
-    // All three neighbours are children of the same root, and the first has the cheapest path.
-    let [parent, first, second] = [1, 2, 3].map(|number| {
-        let (neighbors, rng) = (&mut member.neighbors, &mut member.rng);
-        let link = link_up(neighbors, rng, number.into(), 2);
-        member.handle(Input::LinkUp(link));
-        let place = Tree::new(0, u32::from(number) * 4, vec![[0; 4], [number; 4]]);
-        member.handle(Input::Tree(link, place));
-        link
-    });
-    let eager = [parent, first, second].map(|link| member.broadcast.is_eager(link));
-    assert_eq!(eager, [true, false, false]);
-
-    let summary = |is_request| Summary::new(vec![[7; 4]], is_request);
-    // The tree may still bring a message that only lazy links have announced.
-    assert_eq!(receive(&mut member, first, summary(false)), []);
-    assert_eq!(receive(&mut member, second, summary(false)), []);
-    let pulls = receive(&mut member, parent, summary(false));
-    assert_eq!(pulls, [(vec![parent], summary(true))]);
+    let out = member.run(5 * SECOND);
+    let asked: Vec<_> = out
+        .iter()
+        .filter_map(as_want)
+        .map(|(link, _)| link)
+        .collect();
+    assert!(
+        member.links.iter().all(|link| asked.contains(link)),
+        "{asked:?}"
+    );
 }
 
 #[test]
@@ -690,8 +725,7 @@ fn our_own_beacon_does_not_end_the_flooding_of_a_large_room() {
             let message = member.message(1, 1, sequence);
             member.handle(arrival(member.links[0], &message));
         }
-        let mut message = member.message(2, 1, 1);
-        Arc::get_mut(&mut message).unwrap().kind = kind;
+        let message = edited(member.message(2, 1, 1), |message| message.kind = kind);
         let chunks = Vec::new();
         member.handle(Input::Publish { message, chunks });
         let traffic = &member.broadcast.traffic;

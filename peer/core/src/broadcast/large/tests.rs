@@ -342,7 +342,7 @@ fn a_message_that_its_only_neighbour_does_not_want_holds_up_the_next_for_minutes
         all.keep(Mono::ZERO, message, chunks);
     }
     all.on_request(Mono::ZERO, OTHER, &request(&wanted, vec![]), &mut out);
-    all.add_readers(Mono::ZERO, &ours.id, [FIRST].into_iter());
+    all.add_readers(Mono::ZERO, &ours, &neighbors(6), vec![FIRST]);
     let mut now = Mono::ZERO;
     for index in 0.. {
         all.on_request(now, FIRST, &request(&wanted, vec![index]), &mut out);

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use easypeers_proto::wire::frame::Summary;
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::Want;
 
 use crate::mesh::Input;
 use crate::peer::world::{Arrival, Costs, SECOND, World};
@@ -34,7 +35,7 @@ struct Figures {
     percentile_99: Duration,
     /// For each delivery.
     copies: f64,
-    pulled: f64,
+    fetched: f64,
     frames: f64,
 }
 
@@ -66,7 +67,7 @@ fn talk(world: &mut World, rate: u32, mut at_each_message: impl FnMut(&mut World
         median: latencies[latencies.len() / 2],
         percentile_99: latencies[latencies.len() * 99 / 100],
         copies: world.costs.copies as f64 / latencies.len() as f64,
-        pulled: world.costs.pulled as f64 / latencies.len() as f64,
+        fetched: world.costs.fetched as f64 / latencies.len() as f64,
         frames: world.costs.frames as f64 / latencies.len() as f64,
     };
     println!("{} members, {rate} a second: {figures:.2?}", members.len());
@@ -104,7 +105,7 @@ fn a_quiet_room_sends_one_copy_and_gets_around_a_crash_too() {
 #[ignore = "slow"]
 fn slow_links_are_not_taken_for_a_broken_tree() {
     let [before, _] = crash(1, Some(Duration::from_millis(1600)), 10);
-    assert!(before.pulled < 0.05);
+    assert!(before.fetched < 0.05);
 }
 
 #[test]
@@ -115,7 +116,12 @@ fn a_member_that_keeps_asking_cannot_make_the_room_flood() {
     let attacked = talk(&mut world, 10, |world| {
         for at in (0..MEMBERS).step_by(5) {
             for link in world.nodes[at].links() {
-                let question = Summary::new(vec![[7; 4]], true);
+                let question = Want {
+                    log: LogId(2),
+                    after: 0,
+                    through: 1,
+                    since_ms: 0,
+                };
                 world.send(at, link, Arrival::Frame(Outgoing::Frame(question.into())));
             }
         }

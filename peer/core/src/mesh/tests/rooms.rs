@@ -185,7 +185,7 @@ fn a_member_that_delays_or_drops_inside_the_tree_is_routed_around() {
             world.costs.fetched
         );
         world.run(SECOND * 3 / 2);
-        for (at, node) in world.nodes.iter().enumerate() {
+        for at in 0..20 {
             let others = (sent + later) as usize / 20 * 19;
             assert_eq!(
                 (world.heard(at).len(), world.missed(at)),
