@@ -100,6 +100,11 @@ impl Authors {
         self.strangers.is_nearly_full(now)
     }
 
+    /// Whether we would accept a fetched message of a new author.
+    pub(super) fn may_fetch_stranger(&self, now: Mono, doubt: u8) -> bool {
+        self.strangers.may_fetch(now, doubt)
+    }
+
     /// Whether other members are likely to accept one more stranger's answer to a lookup.
     pub(super) fn may_answer_lookup(&self, now: Mono) -> bool {
         self.strangers.may_answer_lookup(now)

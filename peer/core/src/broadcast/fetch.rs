@@ -46,8 +46,16 @@ const MAX_ANSWER_TIME: Duration = Duration::from_secs(10);
 /// The wait before we ask a neighbour again doubles with each failure, up to this many times.
 const MAX_DOUBLINGS: u8 = 6;
 
-/// How long we prefer other neighbours to one that has failed to send what it had.
+/// How long we prefer other neighbours to one that has failed to send what it had. The time is longer
+/// if it has failed before.
 const SHUN_TIME: Duration = Duration::from_secs(10);
+const REPEATED_SHUN_TIME: Duration = Duration::from_secs(60);
+
+/// The longest time until we check again whether our rate limits allow a WANT.
+const RETRY_TIME: Duration = Duration::from_secs(5);
+
+/// How much later we ask a neighbour that has failed.
+const SHUNNED_DELAY: Duration = Duration::from_secs(1);
 
 /// After a message was lost nearby, positions are sent and followed without delay for this long.
 const REPAIR_TIME: Duration = Duration::from_secs(2);
@@ -70,13 +78,20 @@ impl Broadcast {
         (self.outlets.get(&link)).is_some_and(|outlet| now < outlet.shunned_until)
     }
 
-    /// Prefers other neighbours to this one for a while. If no other is left, we look for more.
+    /// Prefers other neighbours to this one for a while. If no other is left and nothing comes by itself, we look for more.
     fn shun(&mut self, now: Mono, link: LinkId) {
         let was_shunned = self.is_shunned(now, link);
         if let Some(outlet) = self.outlets.get_mut(&link) {
-            outlet.shunned_until = now + SHUN_TIME;
+            let is_repeated = (Mono::ZERO + SHUN_TIME..now).contains(&outlet.shunned_until);
+            let time = if is_repeated {
+                REPEATED_SHUN_TIME
+            } else {
+                SHUN_TIME
+            };
+            outlet.shunned_until = outlet.shunned_until.max(now + time);
         }
         if !was_shunned
+            && now >= self.pushed_at + SHUN_TIME
             && self
                 .outlets
                 .values()
@@ -88,8 +103,9 @@ impl Broadcast {
 
     /// Notes that messages are being lost nearby, so that the next ones are repaired faster.
     pub(super) fn expect_losses(&mut self, now: Mono) {
-        if !self.traffic.is_overloaded(now) && self.repairs_until <= now {
-            self.repairs_until = now + REPAIR_TIME;
+        if !self.traffic.is_overloaded(now)
+            && std::mem::replace(&mut self.repairs_until, now + REPAIR_TIME) <= now
+        {
             self.hurry_positions(now);
         }
     }
@@ -148,7 +164,7 @@ impl Broadcast {
         };
         let next_want = match log.fetch {
             Some(fetch) => Some(self.end_of(now, neighbors, fetch)),
-            None => self.next_to_ask(now, log).map(|(_, due)| due),
+            None => self.next_to_ask(now, id, log).map(|(_, due)| due),
         };
         let end = self.end_of_patience(clocks, neighbors, id, log);
         let due = next_want.into_iter().chain(end).min();
@@ -250,25 +266,45 @@ impl Broadcast {
     }
 
     /// The neighbour that gets the log's next WANT, and when.
-    fn next_to_ask(&self, now: Mono, log: &Log) -> Option<(LinkId, Mono)> {
+    fn next_to_ask(&self, now: Mono, id: LogId, log: &Log) -> Option<(LinkId, Mono)> {
+        // Thousands of logs may wait for the same allowance, so each tries again at its own time.
+        let later = |longest: Duration| now + longest.mul_f32(0.1 + (id.0 % 900) as f32 / 1000.0);
+        let is_backed = self.is_backed(log);
+        // A backlog of invented logs must not crowd out one that has just reached our neighbours.
+        let doubt = if is_backed {
+            u8::from(now >= log.changed + RETRY_TIME * 2)
+        } else {
+            2
+        };
+        let is_refused = log.author.is_none() && !self.authors.may_fetch_stranger(now, doubt);
         let offers = log
             .remotes
             .iter()
             .filter(|(_, remote)| log.is_offered_by(remote));
         let times = offers.filter_map(|(link, remote)| {
             let (due, _) = remote.overdue?;
-            let wants = self.outlets.get(link)?.wants;
-            let allowed = (!wants.has(now, WANT_RATE)).then(|| wants.next(WANT_RATE));
-            let due = due.max(allowed.unwrap_or_default());
+            let delay = Some(SHUNNED_DELAY).filter(|_| self.is_shunned(now, *link));
+            let allowed = match self.outlets.get(link)?.wants.has(now, WANT_RATE) {
+                _ if is_refused && !is_backed => later(RETRY_TIME * 8),
+                true if !is_refused => Mono::ZERO,
+                _ => later(RETRY_TIME),
+            };
+            let due = (due + delay.unwrap_or_default()).max(allowed);
             // Among those that are due, prefer one that has all of the gap.
-            let rank = (
-                due.max(now),
-                self.is_shunned(now, *link),
-                remote.dropped.max(log.have),
-            );
+            let rank = (due.max(now), delay, remote.dropped.max(log.have));
             Some((rank, due, *link))
         });
         times.min().map(|(_, due, link)| (link, due))
+    }
+
+    /// Whether most neighbours have a position in this log. Two are not enough, because invented
+    /// authors would then spread through the whole mesh.
+    pub(super) fn is_backed(&self, log: &Log) -> bool {
+        log.remotes
+            .values()
+            .filter(|remote| remote.have > 0)
+            .count()
+            > self.outlets.len() / 2
     }
 
     /// Sends a WANT if one is due. If nothing new has come by itself, the log's path is broken, and
@@ -276,7 +312,7 @@ impl Broadcast {
     fn begin_fetch(&mut self, clocks: Now, neighbors: &Neighbors, id: LogId) {
         let (now, start) = (clocks.mono, self.logs.start(clocks));
         let idle = self.logs.get(id).filter(|log| log.fetch.is_none());
-        let next = idle.and_then(|log| self.next_to_ask(now, log));
+        let next = idle.and_then(|log| self.next_to_ask(now, id, log));
         let Some((link, _)) = next.filter(|(_, due)| *due <= now) else {
             return;
         };
@@ -303,6 +339,7 @@ impl Broadcast {
         remote.was_asked = true;
         log.fetch = Some(Fetch {
             link,
+            after: want.after,
             through: want.through.min(remote.have),
             sent: now,
         });
@@ -332,7 +369,7 @@ impl Broadcast {
         if end.kept == 0 {
             return self.settle_fetch(clocks.mono, neighbors, end.log, false);
         }
-        if end.have > log.have {
+        if end.have > fetch.after {
             fetch.through = end.have;
         }
         // What the answer has left out of a latest log was replaced.

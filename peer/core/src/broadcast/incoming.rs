@@ -51,14 +51,21 @@ impl Broadcast {
         }
     }
 
+    /// Whether a broadcast from this time was sent after our start, and is too old to have come
+    /// straight to us.
+    pub(crate) fn was_missed(&self, now: Now, neighbors: &Neighbors, born_ms: u64) -> bool {
+        let max_age = MAX_DELAY + neighbors.median_round_trip() * 4;
+        (self.logs.start(now).promised_ms..now.wall_ms.saturating_sub(ms(max_age)))
+            .contains(&born_ms)
+    }
+
     fn context(&self, now: Mono, neighbors: &Neighbors, message: &Headline) -> Context {
         let log = message.log.and_then(|id| self.logs.get(id));
-        let mut remotes = log.into_iter().flat_map(|log| log.remotes.iter());
         let remote = log.and_then(|log| log.remotes.get(&message.link));
         Context {
             asked: message.way.is_fetched && remote.is_some_and(|remote| remote.was_asked),
             is_from_author: neighbors.is_run_of(message.link, message.origin, message.epoch),
-            announced: remotes.any(|(link, remote)| *link != message.link && remote.have > 0),
+            is_backed: log.is_some_and(|log| self.is_backed(log)),
             up_since: (neighbors.get(message.link).and_then(Link::up_since)).unwrap_or(now),
         }
     }
@@ -155,6 +162,8 @@ impl Broadcast {
             && !(message.kind == Kind::Bridged && self.seen.contains(&message.id));
         if way.is_fetched {
             log.stuck_since = None;
+        } else {
+            self.pushed_at = now;
         }
         self.store(clocks, id, message, way);
         if way.is_fetched {

@@ -72,7 +72,8 @@ pub(super) struct Remote {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fetch {
     pub(super) link: LinkId,
-    /// The number of the last message that we expect.
+    /// We expect the messages after the first number, through the second.
+    pub(super) after: u64,
     pub(super) through: u64,
     pub(super) sent: Mono,
 }

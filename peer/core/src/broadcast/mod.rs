@@ -145,6 +145,8 @@ pub struct Broadcast {
     pub(crate) handover: Handover,
     asks: TokenBucket,
     first_link: Option<Mono>,
+    /// When a neighbour last pushed a new message of a log to us.
+    pushed_at: Mono,
     /// Until this time we are finding links after we had none, and fetch without waiting.
     relinks_until: Mono,
     /// Until this time we expect more losses.
@@ -184,6 +186,7 @@ impl Broadcast {
             handover: Handover::default(),
             asks: TokenBucket::full(Mono::ZERO, ASK_RATE),
             first_link: None,
+            pushed_at: Mono::ZERO,
             relinks_until: Mono::ZERO,
             repairs_until: Mono::ZERO,
             outage_ms: 0,

@@ -85,7 +85,7 @@ impl Log {
 
 impl Broadcast {
     /// The links along which to push a message that has come `from` a neighbour, or is our own.
-    /// With `must_flood`, a small message takes all links whatever the load.
+    /// With `must_flood`, it takes all links whatever the load and its size.
     pub(super) fn receivers(
         &self,
         now: Mono,
@@ -95,16 +95,16 @@ impl Broadcast {
         must_flood: bool,
     ) -> Vec<LinkId> {
         let log = message.log.and_then(|id| self.logs.get(id));
-        let must_flood = must_flood || from.is_none() || message.log.is_none();
+        let ignores_load = from.is_none() || message.log.is_none();
         let may_flood = self.traffic.may_flood(now)
             && neighbors.count() <= MAX_FLOODED_LINKS
             && neighbors.has_direct_link();
         let links = neighbors.mesh_links().filter(|(id, link)| {
             // Through a tracker, a second copy is hardly faster, and the operator pays for it.
-            let floods = must_flood || (may_flood && !link.is_through_tracker());
+            let floods = ignores_load || (may_flood && !link.is_through_tracker());
             let remote = log.and_then(|log| log.remotes.get(id));
             let is_wanted = match remote.map_or(Wish::Open, |remote| remote.wish) {
-                Wish::Open => self.tree.has(*id) || (floods && !message.is_large()),
+                Wish::Open => self.tree.has(*id) || must_flood || (floods && !message.is_large()),
                 wish => wish == Wish::Send,
             };
             is_wanted

@@ -6,7 +6,7 @@
 //! and lock honest strangers out. Most of the allowance is therefore reserved for strangers that
 //! are *backed* in one of two ways:
 //!
-//! - Two neighbours push the same message or have a position in its log. An honest message comes along several links,
+//! - Two neighbours push the same message, or most have a position in its log. An honest message comes along several links,
 //!   whereas an attacker would need two links to us, and two to each member further on.
 //! - The hop count says that the author is near the neighbour, and the neighbour has not claimed
 //!   that of implausibly many authors. This carries a message through its first hops, after which
@@ -92,8 +92,8 @@ pub(super) struct Context {
     pub(super) asked: bool,
     /// The message's author is the neighbour that sent it.
     pub(super) is_from_author: bool,
-    /// Another neighbour has a position in its log.
-    pub(super) announced: bool,
+    /// Most neighbours have a position in its log.
+    pub(super) is_backed: bool,
     /// When the link came up.
     pub(super) up_since: Mono,
 }
@@ -177,6 +177,16 @@ impl Strangers {
         self.lookups.level(now, LOOKUP_STRANGER_RATE) > LOOKUP_STRANGER_RATE.burst / 2.0
     }
 
+    /// Whether to fetch a stranger's message. The higher the `doubt`, from 0 to 2, the more of the
+    /// allowance must be left.
+    pub(super) fn may_fetch(&self, now: Mono, doubt: u8) -> bool {
+        let reserved = FETCHES_RESERVED_FOR_BACKED * f32::from(doubt) / 2.0;
+        // While strangers are flooded, an honest one is soon backed. Fetching the others would only
+        // spread them far enough to be backed too.
+        self.fetched.level(now, FETCHED_STRANGER_RATE) >= reserved + 1.0
+            && (doubt < 2 || !self.is_nearly_full(now))
+    }
+
     /// Whether the limits allow the stranger that wrote this message.
     pub(super) fn allows(&self, now: Mono, message: &Headline, context: Context) -> bool {
         let is_allowed = if context.asked {
@@ -202,7 +212,7 @@ impl Strangers {
     fn is_backed_by_others(&self, message: &Headline, context: Context) -> bool {
         let others = || (self.links.iter()).filter(|(link, _)| **link != message.link);
         let id = prefix(&message.id);
-        context.announced || others().any(|(_, record)| record.refused_pushes.contains(&id))
+        context.is_backed || others().any(|(_, record)| record.refused_pushes.contains(&id))
     }
 
     /// Whether the neighbour may back this author as being near it.

@@ -437,8 +437,9 @@ impl LargeMessages {
     /// link's rate limit. Each piece allows only a few such requests.
     pub(super) fn is_free_request(&self, link: LinkId, request: &ChunkRequest) -> bool {
         let Some(held) = self.held.get(&request.message) else {
-            // A neighbour cannot know that we do not hold the message.
-            return true;
+            // Only a request that we answer with NO_CHUNKS costs something.
+            let is_same = |held: &LargeMessage| held.message.id == request.message;
+            return request.indices.is_empty() || self.queue.waiting.iter().any(is_same);
         };
         let Some(reader) = held.readers.get(&link) else {
             return true;
@@ -612,7 +613,8 @@ impl LargeMessages {
                     && (!is_moving || now >= held.last_progress + BUSY_SOURCE_TIMEOUT));
             if has_timed_out || source.is_none() {
                 held.cancel_requests();
-                held.timeouts = held.timeouts.saturating_add(1);
+                // While we are cut off, nobody has failed to send the message.
+                held.timeouts = held.timeouts.saturating_add(neighbors.has_mesh_link().into());
                 // Any neighbour may have the message by now, even if it never sent us the manifest.
                 for (link, _) in neighbors.mesh_links() {
                     if !held.sources.contains(&link) {
