@@ -6,6 +6,8 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { delayLoopback, disableIpv6 } from '../delay.mjs'
+import { enterNamespace } from './natives.mjs'
 import { channels, documents } from './rows/apps.mjs'
 import { crash, room, rowOf } from './rows/busy.mjs'
 import { chart } from './rows/chart.mjs'
@@ -19,8 +21,10 @@ const RATES = [2, 5, 10, 20]
 const SCENES = [
   { rows: ['join', 'round-trip', 'direct', 'broadcast', 'bulk'], measure: pair },
   { rows: ['room8'], measure: room(8, [30]) },
-  { rows: ['latest8'], measure: room(8, [30], undefined, { latest: true }) },
+  { rows: ['latest8'], measure: room(8, [30], undefined, { latest: true, isLinked: true }) },
   { rows: ['room20'], measure: room(20, RATES, [30, 40, 60]), every: 3 },
+  { rows: ['cursors20'], measure: room(20, [30], undefined, { latest: true, senders: 3 }), every: 3 },
+  { rows: ['linked20'], measure: room(20, [2], undefined, { isLinked: true }), every: 3 },
   { rows: ['room40'], measure: room(40, [], [1, 2, 5, 10, 20]), every: 3 },
   { rows: ['crash20'], measure: crash(20), every: 3 },
   { rows: ['burst', 'leave'], measure: channels },
@@ -36,6 +40,7 @@ const USAGE = `usage: node bench.mjs [OPTION...] [ROW...]
 Prints a Markdown table of medians. Rows: ${ROWS.join(', ')}. Default: all.
 
   --rounds N       default 3
+  --round-trip MS  delays all packets, in a network namespace. It needs root, and the programs of "bash tests/run.sh build"
   --slowest        prints the highest figure of all rounds in place of the median
   --seconds N      how long a row sends; default 3. A room warms up for 10 and is measured for 10, or both for N
   --rates N,N      values a second from each page of a room, in place of the usual ones
@@ -52,15 +57,17 @@ const root = fileURLToPath(new URL('../../..', import.meta.url))
 function readArguments () {
   const text = { type: 'string' }
   const flag = { type: 'boolean' }
-  const options = { rounds: text, seconds: text, rates: text, chart: text, package: text, programs: text, other: text, profile: text, alone: flag, slowest: flag, help: flag }
+  const options = { rounds: text, 'round-trip': text, seconds: text, rates: text, chart: text, package: text, programs: text, other: text, profile: text, alone: flag, slowest: flag, help: flag }
   const { values, positionals } = parseArgs({ options, allowPositionals: true })
   const unknown = positionals.find(row => !ROWS.includes(row))
   if (unknown) throw new Error(`there is no row "${unknown}"`)
   const [rounds, seconds] = [Number(values.rounds ?? 3), Number(values.seconds ?? 3)]
   if (!(rounds >= 1 && seconds > 0)) throw new Error('--rounds and --seconds take numbers above 0')
+  const roundTripMs = Number(values['round-trip'] ?? 0)
+  if (!(roundTripMs >= 0)) throw new Error('--round-trip takes milliseconds')
   const rates = values.rates?.split(',').map(Number)
   if (rates?.some(rate => !(rate > 0))) throw new Error('--rates takes numbers above 0, such as 5,20')
-  return { ...values, rounds, seconds, roomSeconds: Number(values.seconds ?? 10), rates, rows: positionals.length > 0 ? positionals : ROWS }
+  return { ...values, rounds, roundTripMs, seconds, roomSeconds: Number(values.seconds ?? 10), rates, rows: positionals.length > 0 ? positionals : ROWS }
 }
 
 const cargo = (...args) => execFileSync('cargo', ['build', '--workspace', ...args], { cwd: root, stdio: ['ignore', 2, 2] })
@@ -141,6 +148,11 @@ if (settings.help) {
   console.log(USAGE)
   process.exit()
 }
+if (settings.roundTripMs > 0) {
+  enterNamespace()
+  disableIpv6()
+}
+const undoDelay = settings.roundTripMs > 0 ? await delayLoopback(settings.roundTripMs) : null
 const folder = mkdtempSync(path.join(tmpdir(), 'easypeers-bench-'))
 const lab = new Lab()
 try {
@@ -155,5 +167,6 @@ try {
   if (settings.chart) writeFileSync(settings.chart, draw(columns, figures, settings))
 } finally {
   await lab.stop()
+  await undoDelay?.()
   rmSync(folder, { recursive: true })
 }

@@ -10,12 +10,12 @@
 //
 // It builds the libraries in target/gossip, and takes the tracker from `bash tests/run.sh build`. PROGRAM is a copy of
 // target/gossip/release/ours from another version. Two programs with a comma between them share one room.
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
 import { enterNamespace, quantile } from '../browser/natives.mjs'
+import { delayLoopback, disableIpv6 } from '../delay.mjs'
 import { chart } from './chart.mjs'
 import { PROCESSES, measure } from './room.mjs'
 
@@ -41,26 +41,7 @@ if (!process.env.IN_NAMESPACE) {
 }
 enterNamespace()
 
-const ip = (...commands) => execFileSync('ip', ['-batch', '-'], { input: commands.join('\n') })
-
-/** Sends all packets for 127.0.0.1 through tests/net/wan.rs, which delays them. Returns a function that undoes this. */
-async function delayLoopback (roundTripMs) {
-  const cable = spawn(`${target}/debug/wan`, ['out', 'in', '--delay-ms', roundTripMs / 2], { stdio: ['ignore', 'pipe', 'inherit'] })
-  await once(cable.stdout, 'data')
-  for (const [name, value] of Object.entries({ 'all/route_localnet': 1, 'all/accept_local': 1, 'all/rp_filter': 0, 'in/rp_filter': 0 })) {
-    writeFileSync(`/proc/sys/net/ipv4/conf/${name}`, `${value}`)
-  }
-  ip(...['out', 'in'].map(device => `link set ${device} address 02:00:00:00:00:01 arp off up`), 'route add 127.0.0.1 dev out src 127.0.0.1 table 100')
-  ip('rule add pref 10 iif lo lookup 100', 'rule add pref 20 lookup local', 'rule del pref 0')
-  return async () => {
-    ip('rule add pref 0 lookup local', 'rule del pref 10', 'rule del pref 20')
-    cable.kill()
-    await once(cable, 'exit')
-  }
-}
-
-// The delay applies only to IPv4, so no peer may find a way around it.
-for (const scope of ['all', 'default']) writeFileSync(`/proc/sys/net/ipv6/conf/${scope}/disable_ipv6`, '1')
+disableIpv6()
 
 const round = value => typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(3)) : value
 

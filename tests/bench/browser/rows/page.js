@@ -2,8 +2,8 @@
 // Both do the same work behind `send(data, to)`.
 
 /** @typedef {(data: string | Uint8Array, to?: string) => Promise<unknown>} Send */
-/** With `latest`, values are sent with that option, and it is the number of links. */
-/** @typedef {{ tracker: string, topic: string, withChannel?: boolean, latest?: number }} Place */
+/** With `latest`, values are sent with that option. */
+/** @typedef {{ tracker: string, topic: string, withChannel?: boolean, latest?: boolean, maxPeers?: number }} Place */
 
 const SMALL = 64
 const FILE = 4_000_000
@@ -88,8 +88,8 @@ const name = location.hash.slice(1)
 const library = await import(name === 'trystero' ? '/trystero.js' : `/${name}/easypeers.mjs`)
 
 /** @param {Place} place @returns {Send} */
-function joinEasypeers ({ tracker, topic, withChannel, latest }) {
-  const peer = new library.Easypeers(topic, { trackers: tracker, iceServers: [], ...latest && { maxPeers: latest } })
+function joinEasypeers ({ tracker, topic, withChannel, latest, maxPeers }) {
+  const peer = new library.Easypeers(topic, { trackers: tracker, iceServers: [], ...maxPeers && { maxPeers } })
   peer.on('connect', onConnect).on('disconnect', (/** @type {string} */ address) => neighbours.delete(address))
   peer.on('message', (/** @type {any} */ event) => onMessage(event.binary ? event.data : event.message, event.from))
   duplicates = () => peer.stats().duplicates
