@@ -29,7 +29,7 @@ export interface Message {
   hops: number
   /** When the message was sent, in milliseconds since 1970 by its author's clock. */
   time: number
-  /** Messages of one author normally arrive in order. This field is present if later ones were delivered before this one. */
+  /** Present on a direct message if later ones of its sender were delivered before it. */
   late?: true
 }
 
@@ -217,7 +217,7 @@ export interface ChannelContext {
   meta?: Json
   /** Whether the value was sent with `to`. */
   direct: boolean
-  /** Present if later values of this author were delivered before this one. */
+  /** Present on a direct value if later ones of its sender were delivered before it. */
   late?: true
 }
 
@@ -653,7 +653,7 @@ export interface Events {
    * recovered. Without a listener, the error is a console warning and is never thrown.
    */
   error: EasypeersError
-  /** At least this many messages or events were lost, because the application or a neighbour was too slow, or a listener was added too late for broadcasts. After an absence of five minutes it is 1, since the number is unknown. */
+  /** At least this many messages or events were lost, because no neighbour had them any more, the application was too slow, or a listener was added too late for broadcasts. */
   lagged: number
 }
 

@@ -288,7 +288,7 @@ pub struct Received<T> {
     pub meta: Option<String>,
     /// Whether the value was sent to this peer alone.
     pub direct: bool,
-    /// Whether the message is out of order: a later message of its sender on this channel was
+    /// Whether a direct message is out of order: a later message of its sender on this channel was
     /// delivered first.
     pub late: bool,
 }

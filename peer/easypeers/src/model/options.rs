@@ -229,7 +229,7 @@ pub struct Options {
     /// Default: yes. It has no effect without the feature `quic`.
     pub quic: bool,
     /// How far back to replay broadcasts from before joining, at most five minutes. Members keep at
-    /// most 4,096 messages or 1 MiB for this. Default: nothing is replayed.
+    /// most 4 MiB for this. Default: nothing is replayed.
     pub history: Duration,
     /// Whether this peer may become the [host](crate::Easypeers::host). Turn it off for spectators,
     /// displays and bots. Default: yes.
