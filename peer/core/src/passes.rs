@@ -49,6 +49,10 @@ const MAX_AHEAD_MS: u64 = 120_000;
 /// ignored. The limit bounds the signature checks that one neighbour can waste.
 const MAX_VOID_REMOVALS: usize = 4 * MAX_EAGERLY_SHARED_REMOVALS;
 
+/// If the wall clock and the monotonic clock drift apart by more than this, the device has slept or
+/// its clock has been set.
+const MAX_CLOCK_DRIFT_MS: u64 = 60_000;
+
 /// The result of checking a pass or a removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -158,6 +162,16 @@ impl Passes {
         let (then, issued_ms) = self.anchor;
         let by_wall = now.wall_ms.saturating_sub(then.wall_ms);
         self.now_ms = issued_ms.saturating_add(by_wall.max(ms(now.mono.saturating_sub(then.mono))));
+    }
+
+    /// Whether the wall clock has jumped since our last pass. Only the next pass can tell a sleep
+    /// from a clock that has been set.
+    pub(crate) fn has_clock_jumped(&self, now: Now) -> bool {
+        let (then, _) = self.anchor;
+        let elapsed_ms = ms(now.mono.saturating_sub(then.mono));
+        now.wall_ms
+            .abs_diff(then.wall_ms.saturating_add(elapsed_ms))
+            > MAX_CLOCK_DRIFT_MS
     }
 
     pub(crate) const fn now_ms(&self) -> u64 {

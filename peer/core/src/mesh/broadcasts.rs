@@ -61,6 +61,12 @@ impl Mesh {
         self.broadcast.outage_ms = now.wall_ms;
     }
 
+    /// Whether a broadcast from this time was sent after our start, and is too old to have come
+    /// straight to us.
+    pub(crate) fn was_missed(&self, now: Now, born_ms: u64) -> bool {
+        self.broadcast.was_missed(now, &self.neighbors, born_ms)
+    }
+
     /// Whether a neighbour knows of every broadcast since this time.
     pub(crate) fn is_witnessed_since(&self, time_ms: u64) -> bool {
         self.broadcast.is_witnessed_since(time_ms)

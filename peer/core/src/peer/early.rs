@@ -34,6 +34,11 @@ const MAX_HELD_MESSAGES: usize = 1024;
 const RECORD_TIMEOUT_WITH_PASSES: Duration = Duration::from_secs(30);
 const MAX_HELD_MESSAGES_WITH_PASSES: usize = 4096;
 
+/// How long a *missed* broadcast, which was sent while we were away, waits in a room with passes
+/// once we have the member list. A former member's record comes ahead of its messages, unless its
+/// pass has become invalid.
+const MISSED_RECORD_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// How many senders whose wait has timed out are remembered. Beyond this number, the earliest is
 /// forgotten.
 const MAX_TIMED_OUT_SENDERS: usize = 256;
@@ -44,6 +49,8 @@ pub(super) struct Held {
     pub(super) items: Vec<u8>,
     /// A plain message, in place of items.
     pub(super) plain: Option<Output>,
+    /// The application gets `lagged` if the message is dropped.
+    pub(super) is_missed: bool,
     size: usize,
     until: Mono,
 }
@@ -95,6 +102,7 @@ impl EarlyMessages {
             origin,
             items: Vec::new(),
             plain: None,
+            is_missed: false,
             size,
             until: now
                 + if is_gone {
@@ -104,6 +112,23 @@ impl EarlyMessages {
                 },
         });
         self.held.last_mut()
+    }
+
+    /// Marks the message that has just been held as missed. Returns `false` if it was not held.
+    pub(super) fn mark_missed(&mut self, now: Mono, origin: Origin) -> bool {
+        let last = self
+            .held
+            .last_mut()
+            .filter(|held| held.origin.id == origin.id);
+        last.map(|held| (held.is_missed, held.until) = (true, now + MISSED_RECORD_TIMEOUT))
+            .is_some()
+    }
+
+    /// Restarts the wait of the missed messages, because the member list is still on its way.
+    pub(super) fn prolong_missed(&mut self, now: Mono) {
+        for held in self.held.iter_mut().filter(|held| held.is_missed) {
+            held.until = now + MISSED_RECORD_TIMEOUT;
+        }
     }
 
     /// Removes and returns the oldest held message of this sender, and of this user if one is

@@ -160,6 +160,9 @@ impl Peer {
 
     fn deliver_held(&mut self, held: Held, around: &dyn Surroundings) {
         match (self.admits(held.origin, around), held.plain) {
+            (false, _) if held.is_missed && around.allows(held.origin.from) => {
+                self.out.push_back(Output::Missed(1));
+            }
             (false, _) => {}
             (true, Some(message)) => self.out.push_back(message),
             (true, None) => self.deliver_items(held.origin, Body::Bytes(held.items)),
@@ -179,6 +182,9 @@ impl Peer {
 
     /// Releases the messages whose wait for a record has timed out by `now`.
     pub(super) fn release_early(&mut self, now: Mono, around: &dyn Surroundings) {
+        if !self.members.is_in() && now < Mono::MAX {
+            self.early.prolong_missed(now);
+        }
         while let Some(from) = self.early.overdue(now) {
             self.release_held_of(from, None, around);
         }

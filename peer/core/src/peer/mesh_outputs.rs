@@ -263,7 +263,9 @@ impl Peer {
             .places
             .follow(message.clock_ms(), self.now.wall_ms);
         let mut unblocked = self.unblocked.iter();
-        if unblocked.any(|&(member, since_ms)| member == message.origin && born_ms < since_ms) {
+        if unblocked.any(|&(member, since_ms)| member == message.origin && born_ms < since_ms)
+            || born_ms < self.renewal.readmitted_ms
+        {
             return;
         }
         let origin = Origin {
@@ -273,6 +275,11 @@ impl Peer {
             is_direct: false,
             is_late: false,
         };
+        let may_be_lost = self.lacks_author_pass(origin)
+            && message.lane != super::sender::STATE_LANE
+            && message.log.is_some_and(|log| !log.is_latest())
+            && self.mesh.was_missed(self.now, born_ms)
+            && around.allows(origin.from);
         if message.lane == Lane::PLAIN {
             let size = data.as_ref().map_or(message.bytes.len(), Vec::len);
             let plain = Output::Broadcast {
@@ -280,10 +287,14 @@ impl Peer {
                 hops,
                 data,
             };
-            return self.deliver_plain(origin, plain, size);
+            self.deliver_plain(origin, plain, size);
+        } else {
+            let body = data.map_or_else(|| Body::Payload(message), Body::Bytes);
+            self.on_items(origin, body, around);
         }
-        let body = data.map_or_else(|| Body::Payload(message), Body::Bytes);
-        self.on_items(origin, body, around);
+        if may_be_lost && !self.early.mark_missed(self.now.mono, origin) {
+            self.out.push_back(Output::Missed(1));
+        }
     }
 }
 

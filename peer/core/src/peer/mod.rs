@@ -657,7 +657,11 @@ impl Peer {
         // While a tracker answers, it is the other members that are away, and not this peer.
         let is_online = self.room.election.count.others.is_some() && !self.lacks_pass();
         let (is_alone, mesh) = (self.is_alone() || (expects_return && is_online), &self.mesh);
+        let doubts_clock = self.doubts_clock();
         let has_room = |size| {
+            if doubts_clock {
+                return Some(false);
+            }
             let room = mesh.up_links().map(|(link, _)| around.has_room(link, size));
             room.reduce(|some, other| some || other)
         };

@@ -48,6 +48,9 @@ pub(super) struct Renewal {
     is_removed: bool,
     /// Other members were listed when the last pass expired.
     had_other_members: bool,
+    /// When our user was admitted again after a removal, in milliseconds since 1970. The
+    /// application gets no earlier broadcasts.
+    pub(super) readmitted_ms: u64,
 }
 
 impl Peer {
@@ -62,6 +65,14 @@ impl Peer {
         self.has_passes() && self.renewal.pass.is_none()
     }
 
+    /// Whether we wait for a pass to learn the time. Our broadcasts wait too, because the other
+    /// members refuse a message with a wrong timestamp.
+    pub(super) fn doubts_clock(&self) -> bool {
+        self.renewal.retry_delay_ms == 0
+            && (self.members.passes.as_ref())
+                .is_some_and(|passes| passes.has_clock_jumped(self.now))
+    }
+
     /// Whether the pass in `login` is neither revoked nor a repeat of our previous pass. We
     /// estimate the backend's clock from a pass's time of issue, so a repeat would set that
     /// estimate back.
@@ -73,6 +84,7 @@ impl Peer {
     /// Schedules a retry, because [`Output::AskPass`] has produced no new pass.
     pub fn on_no_pass(&mut self, now: Now) {
         self.set_time(now);
+        self.is_sending = true;
         let renewal = &mut self.renewal;
         let longest = match renewal.pass.is_some() || renewal.is_removed {
             true => MAX_RETRY_DELAY_MS,
@@ -91,7 +103,13 @@ impl Peer {
     /// to the neighbours. This also applies the user's role, and resynchronises if the peer was
     /// offline.
     pub fn on_pass(&mut self, now: Now, login: Login) {
+        // If the pass undoes a jump of the clock, that looks like a sleep, but no time has passed.
+        let (had_jumped, outage) = (self.doubts_clock(), self.outage);
         self.set_time(now);
+        if had_jumped && !self.doubts_clock() {
+            self.outage = outage;
+        }
+        self.is_sending = true;
         let is_first = self.members.last_issued_ms().is_none();
         let Some(passes) = &mut self.members.passes else {
             return;
@@ -106,6 +124,10 @@ impl Peer {
         let new = Renewal {
             pass: Some(Arc::clone(&pass)),
             ask_at_ms: Some(pass.issued_ms.midpoint(pass.expires_ms)),
+            readmitted_ms: match self.renewal.is_removed {
+                true => now.wall_ms,
+                false => self.renewal.readmitted_ms,
+            },
             ..Renewal::default()
         };
         let old = std::mem::replace(&mut self.renewal, new);
@@ -140,8 +162,12 @@ impl Peer {
         }
     }
 
-    /// Goes offline if our pass is about to expire. Call it whenever the time is set.
+    /// Goes offline if our pass is about to expire, and renews it if the clock has jumped. Call it
+    /// whenever the time is set.
     pub(super) fn check_own_pass(&mut self) {
+        if self.doubts_clock() {
+            self.renew_pass();
+        }
         if let Some(passes) = &mut self.members.passes {
             passes.set_time(self.now);
             if (self.renewal.pass.as_ref())

@@ -36,7 +36,7 @@ use crate::time::{Mono, Now};
 use queue::{MAX_UNCHUNKED_BYTES, Queue, Queued, Waiting};
 
 /// The lane that carries the writes to shared states.
-const STATE_LANE: Lane = Lane(Exchange::STREAM);
+pub(super) const STATE_LANE: Lane = Lane(Exchange::STREAM);
 
 /// How long a broadcast waits for a link before it fails.
 pub(super) const LINK_WAIT_TIMEOUT: Duration = Duration::from_secs(10);
