@@ -148,8 +148,11 @@ impl Easypeers {
 
     /// Undoes [`block`](Self::block).
     pub fn unblock(&self, address: PeerId) {
-        self.shared.lock().blocked.remove(&address);
-        let _ = self.tell(Command::App(AppCommand::CheckMembers));
+        let was_blocked = self.shared.lock().blocked.remove(&address).is_some();
+        let _ = self.tell(Command::App(match was_blocked {
+            true => AppCommand::Unblocked(address),
+            false => AppCommand::CheckMembers,
+        }));
     }
 
     /// The STUN and TURN servers that this peer uses now, with their credentials. You can use them

@@ -124,6 +124,8 @@ pub(crate) enum AppCommand {
     NewProfile,
     /// A member was blocked or unblocked, so the member list must be checked again.
     CheckMembers,
+    /// The application has unblocked this member, which need not be listed.
+    Unblocked(PeerId),
     /// A shared state was opened or written.
     LookAtStates,
     /// The browser tab runs again after it was frozen, or is visible again.

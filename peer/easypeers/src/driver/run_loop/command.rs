@@ -157,6 +157,10 @@ impl Membership {
                 self.peer.set_profile(&about.name, &about.profile);
             }
             AppCommand::CheckMembers => self.peer.check_members(now, &self.io),
+            AppCommand::Unblocked(member) => {
+                self.peer.check_members(now, &self.io);
+                self.peer.note_unblocked(member);
+            }
             // The command only has to wake the event loop, because the core checks the shared
             // states in every iteration.
             AppCommand::LookAtStates => {}
