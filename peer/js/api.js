@@ -246,6 +246,8 @@ export function define (Peer, defaultTracker) {
         this.#options.key = login?.key ?? this.#options.key
         this.#credentials.cancelAll()
         this.#start()
+        // Only a browser's peer has this method.
+        this.#peer.takeOver?.(old)
         if (login) this.#peer.call('resumeLogin', login)
         this.#documents.takeOver(old)
         for (const { takeOver } of this.#states.values()) takeOver(old)

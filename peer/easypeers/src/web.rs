@@ -68,6 +68,12 @@ impl Peer {
         })
     }
 
+    /// Lets this new peer deliver the broadcasts that were sent since `old` has left.
+    #[wasm_bindgen(js_name = takeOver)]
+    pub fn take_over(&self, old: &Self) {
+        self.0.peer().take_over(old.0.peer());
+    }
+
     /// The nickname and the colour that are derived from a peer address, as JSON.
     ///
     /// # Errors

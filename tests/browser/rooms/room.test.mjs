@@ -112,3 +112,30 @@ test('a page that comes back has its state, and another swarm does not get it', 
     return [easypeers.host, easypeers.state('board').toJSON()]
   }, await bob.run(() => easypeers.identifier)), [bob.address, {}])
 })
+
+test('a page that returns by Back gets the broadcasts of its absence, and none twice', { skip, timeout: 180_000 }, async () => {
+  const topic = hex20()
+  const bob = await start('Node', topic, {})
+  const ann = await start('page', topic, {})
+  const say = line => bob.run(line => easypeers.channel('chat').send(line), line)
+  const hasMembers = count => bob.run(count => easypeers.members().length === count, count)
+  // The browsers of the tests run without the back-forward cache, so the test sends its events.
+  const dispatch = name => ann.run(name => dispatchEvent(new PageTransitionEvent(name, { persisted: true })), name)
+  await ann.run(() => {
+    easypeers.channel('chat').on('message', line => got.push(line))
+    easypeers.on('lagged', () => got.push('lagged'))
+  })
+  await until('they have met', () => hasMembers(1))
+  await say('before')
+  await until('Ann has the first line', () => ann.run(() => got.length > 0))
+
+  await dispatch('pagehide')
+  await until('Ann has left', () => hasMembers(0))
+  await say('meanwhile')
+  await new Promise(resolve => setTimeout(resolve, 4000))
+  await dispatch('pageshow')
+  await until('Ann is back', () => hasMembers(1))
+  await say('after')
+  await until('Ann has the last line', () => ann.run(() => got.includes('after')))
+  assert.deepEqual(await ann.run(() => got), ['before', 'meanwhile', 'after'])
+})

@@ -195,6 +195,14 @@ impl Easypeers {
         (self.states().spawner).wait_for(async move { peer.leave().await });
     }
 
+    /// Lets this peer deliver the broadcasts that were sent since `old` has left. A tab that returns
+    /// from the back-forward cache calls it before the new peer's task first runs.
+    #[cfg(any(test, all(feature = "javascript", target_family = "wasm")))]
+    pub(crate) fn take_over(&self, old: &Self) {
+        let delivered = std::mem::take(&mut old.shared.lock().delivered);
+        self.shared.lock().delivered = delivered;
+    }
+
     /// Stops the driver (the peer's task). With `hands_over`, the connections stay open until a
     /// member that stays in the room has received our last messages.
     async fn say_goodbye(&self, hands_over: bool) -> Result<(), SendError> {

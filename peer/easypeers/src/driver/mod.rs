@@ -276,8 +276,9 @@ impl Node {
         let (max_peers, timeout) = self.settings();
         let swarm = credentials.info_hash;
         let earlier = self.left.extract_if(.., |(left, _)| *left == swarm).next();
+        let inherited = std::mem::take(&mut self.shared.lock().delivered);
         let membership = Membership::join(Setup {
-            delivered: earlier.map(|(_, delivered)| delivered).unwrap_or_default(),
+            delivered: earlier.map_or(inherited, |(_, delivered)| delivered),
             options: &self.options,
             max_peers,
             timeout,

@@ -136,8 +136,14 @@ impl Membership {
             self.finish();
         }
         let rest = self.peer.deliver_rest(self.clock.both());
-        if let End::Rejoin { delivered, .. } = &mut end {
-            *delivered = rest;
+        match &mut end {
+            End::Rejoin { delivered, .. } => *delivered = rest,
+            End::Closed => {
+                self.io.shared.lock().delivered = Delivered {
+                    continues: true,
+                    ..rest
+                };
+            }
         }
         Box::pin(self.leave()).await;
         end

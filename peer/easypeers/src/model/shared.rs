@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use easypeers_core::map::Map;
+use easypeers_core::mesh::Delivered;
 use easypeers_proto::PeerId;
 use futures_util::future::BoxFuture;
 
@@ -58,6 +59,9 @@ pub(crate) struct AppState {
     pub(crate) closing: Option<Clock>,
     /// The driver's task has ended, and everything that it held is freed.
     pub(crate) has_ended: bool,
+    /// How far the application has got in the room's broadcasts. A peer leaves this record here
+    /// when it closes, and takes over the one that it finds here when it starts.
+    pub(crate) delivered: Delivered,
 }
 
 /// A handle to the [`AppState`] of one peer, and to its `allow` filter, file transfers and shared
