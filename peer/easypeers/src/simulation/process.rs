@@ -5,6 +5,7 @@
 
 use std::cell::RefCell;
 use std::future::poll_fn;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Poll, Waker};
 
@@ -30,7 +31,7 @@ struct State {
 #[derive(Debug, Clone)]
 pub(crate) struct Process {
     state: Arc<Mutex<State>>,
-    clock_ahead_ms: i64,
+    clock_ahead_ms: Arc<AtomicI64>,
 }
 
 /// Calls a function with `process` as the current process, or with no current process for `None`.
@@ -58,7 +59,7 @@ impl Process {
         };
         Self {
             state: Arc::new(Mutex::new(state)),
-            clock_ahead_ms,
+            clock_ahead_ms: Arc::new(clock_ahead_ms.into()),
         }
     }
 
@@ -69,7 +70,13 @@ impl Process {
 
     /// How many milliseconds the wall clock of the current process is ahead of the simulation's.
     pub(crate) fn clock_ahead_ms() -> i64 {
-        Self::current().map_or(0, |process| process.clock_ahead_ms)
+        Self::current().map_or(0, |process| process.clock_ahead_ms.load(Ordering::Relaxed))
+    }
+
+    /// Sets the wall clock, as a user or a time server does. The monotonic clock is unaffected.
+    #[cfg(test)]
+    pub(crate) fn set_clock(&self, ahead_ms: i64) {
+        self.clock_ahead_ms.store(ahead_ms, Ordering::Relaxed);
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

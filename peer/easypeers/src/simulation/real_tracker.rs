@@ -154,6 +154,18 @@ impl RealTracker {
         *self.listener.lock().unwrap() = listener;
     }
 
+    /// Sends a POST request, which has to succeed.
+    pub(crate) async fn post(&self, path: &str, body: &str) {
+        let ((mut ours, theirs), mut answer) = (duplex(1 << 16), String::new());
+        self.connections.send(theirs).await.unwrap();
+        let length = body.len();
+        let headers = format!("Host: localhost\r\nConnection: close\r\nContent-Length: {length}");
+        let request = format!("POST {path} HTTP/1.1\r\n{headers}\r\n\r\n{body}");
+        ours.write_all(request.as_bytes()).await.unwrap();
+        ours.read_to_string(&mut answer).await.unwrap();
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    }
+
     /// Fetches `/metrics`, and returns the name (without the common prefix) and the value of each
     /// series.
     pub(crate) async fn metrics(&self) -> Vec<(String, f64)> {

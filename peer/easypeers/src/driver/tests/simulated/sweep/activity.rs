@@ -1,6 +1,7 @@
-//! The application that every member runs. It broadcasts numbers, writes to a shared state, and
-//! asks the host to raise a counter.
+//! The application that every member runs. It broadcasts numbers and positions, writes to a shared
+//! state, and asks the host to raise a counter.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::ready;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -11,12 +12,16 @@ use tokio::time::{Instant, sleep};
 use super::super::ms;
 use super::super::slow::Zeros;
 use super::room::{Device, Room};
-use super::scenario::Pace;
+use super::scenario::{Access, Pace};
 use crate::simulation::Process;
-use crate::{Channel, Easypeers, FileOffer, Kept, SharedState, Transfer};
+use crate::{Channel, ChannelOptions, Easypeers, FileOffer, Kept, SharedState, Transfer};
 
 /// A broadcast is named by its author's run and by its number within that run.
 pub(super) type Name = (u64, u32);
+
+/// The size of a large value, and how often a member sends one in a room of up to three.
+const LARGE_BYTES: usize = 40_000;
+const LARGE_INTERVAL: Duration = ms(6000);
 
 #[derive(Default)]
 pub(super) struct Record {
@@ -24,8 +29,12 @@ pub(super) struct Record {
     pub(super) sent: Vec<(u32, Instant)>,
     /// The broadcasts that have arrived, in their order.
     pub(super) received: Vec<Name>,
-    /// Those of them that were marked as late.
-    pub(super) late: Vec<Name>,
+    /// The last position that this member has sent.
+    pub(super) position: Option<u32>,
+    /// The last position that has arrived from each run.
+    pub(super) positions: BTreeMap<u64, u32>,
+    /// A value that has arrived with the wrong user or right to write, or after a newer position.
+    pub(super) wrong: Option<Name>,
     /// The last value that this member has written to its own key.
     pub(super) written: Option<u32>,
     /// The handler of a request to the host has run since the last check.
@@ -40,7 +49,9 @@ pub(super) struct Activity {
     pub(super) state: SharedState,
     pub(super) kept: Option<Kept>,
     record: Arc<Mutex<Record>>,
-    channel: Channel<Name>,
+    /// Its values are padded with a text.
+    channel: Channel<(Name, String)>,
+    cursor: Channel<Name>,
 }
 
 impl Activity {
@@ -55,19 +66,34 @@ impl Activity {
             ready(Ok::<_, Infallible>(count.unwrap_or(0)))
         };
         peer.handle("count", count).unwrap();
-        let (channel, mut messages) = peer.channel::<Name>("numbers").unwrap();
+        let (channel, mut messages) = peer.channel::<(Name, String)>("numbers").unwrap();
         let (received, trace) = (Arc::clone(&record), room.trace.clone());
-        let is_traced = room.setup.members <= 4;
+        let is_traced = room.setup.members <= 4 && room.setup.pace != Pace::Limit;
+        let has_passes = room.setup.access == Access::Pass;
         process.spawn(async move {
             while let Some(message) = messages.next().await {
                 let Ok(message) = message else { continue };
-                if is_traced || message.late {
-                    let late = ["", " late"][usize::from(message.late)];
-                    trace.note(&format!("{number} reads {:?}{late}", message.value));
+                let (name, _) = message.value;
+                if is_traced {
+                    trace.note(&format!("{number} reads {name:?}"));
                 }
+                let user = message.user.map(|user| user.id().to_owned());
+                let is_right =
+                    message.can_write && user == has_passes.then(|| message.from.to_string());
                 let mut record = received.lock().unwrap();
-                record.received.push(message.value);
-                record.late.extend(message.late.then_some(message.value));
+                record.received.push(name);
+                record.wrong = record.wrong.or((!is_right).then_some(name));
+            }
+        });
+        let (cursor, mut positions) = peer.channel::<Name>("cursor").unwrap();
+        let received = Arc::clone(&record);
+        process.spawn(async move {
+            while let Some(message) = positions.next().await {
+                let Ok(message) = message else { continue };
+                let (mut record, (run, number)) = (received.lock().unwrap(), message.value);
+                if record.positions.insert(run, number) >= Some(number) {
+                    record.wrong = Some(message.value);
+                }
             }
         });
         let restarts = room.crashed.iter().filter(|device| device.number == number);
@@ -77,6 +103,7 @@ impl Activity {
             state,
             record,
             channel,
+            cursor,
         }
     }
 
@@ -101,19 +128,35 @@ impl Activity {
         let (peer, process) = (device.peer.clone(), device.process.clone());
         let (record, channel) = (Arc::clone(&this.record), this.channel.clone());
         let (state, key, run) = (this.state.clone(), this.key(), this.run);
+        let (cursor, setup) = (this.cursor.clone(), room.setup);
         device.process.spawn(async move {
             sleep(delay).await;
-            let mut next_request = Instant::now();
+            let (mut next_request, mut next_large) = (Instant::now(), Instant::now());
             for number in 0.. {
                 let Some(interval) = record.lock().unwrap().interval else {
                     return;
                 };
                 let (channel, noted, now) = (channel.clone(), Arc::clone(&record), Instant::now());
+                let mut padding = String::new();
+                if setup.has_large_values && now >= next_large {
+                    next_large = now + LARGE_INTERVAL * setup.members.div_ceil(3).pow(2) as u32;
+                    padding = "x".repeat(LARGE_BYTES);
+                }
                 process.spawn(async move {
-                    if channel.send(&(run, number)).await.is_ok() {
+                    if channel.send(&((run, number), padding)).await.is_ok() {
                         noted.lock().unwrap().sent.push((number, now));
                     }
                 });
+                if setup.has_positions {
+                    let (cursor, noted) = (cursor.clone(), Arc::clone(&record));
+                    process.spawn(async move {
+                        let latest = ChannelOptions::latest("cursor");
+                        if cursor.send_with(&(run, number), latest).await.is_ok() {
+                            let last = &mut noted.lock().unwrap().position;
+                            *last = Some(number).max(*last);
+                        }
+                    });
+                }
                 if now >= next_request {
                     next_request = now + ms(2000);
                     state.set(&key, &number).unwrap();
@@ -132,7 +175,9 @@ impl Activity {
     pub(super) fn set_pace(&self, room: &Room, pace: Pace) {
         let interval = match pace {
             Pace::Quiet => ms(7000),
-            Pace::Chatty => ms(1000),
+            // Positions count towards the rate limit too.
+            Pace::Limit if self.run == 0 => ms(15) * (1 + u32::from(room.setup.has_positions)),
+            Pace::Chatty | Pace::Limit => ms(1000),
             Pace::Busy => ms(200),
         };
         self.record().interval = Some(interval * room.setup.members.div_ceil(3) as u32);

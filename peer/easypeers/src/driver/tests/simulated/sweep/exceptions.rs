@@ -28,9 +28,6 @@ const MAX_UNNOTICED_ABSENCE: Duration = seconds(10);
 /// How long peers keep messages.
 const MESSAGES_KEPT_FOR: Duration = seconds(300);
 
-/// The most by which two wrong clocks differ.
-const MAX_CLOCK_DIFFERENCE: Duration = seconds(270);
-
 /// How long a mishap may still cause a `leave` or a status after it has ended, on a fast network.
 const AFTERMATH: Duration = seconds(15);
 
@@ -56,29 +53,6 @@ impl Exceptions {
             Network::Lossy | Network::Narrow => 2 * time,
             Network::Distant => 4 * time,
         }
-    }
-
-    /// On a slow network, a broadcast may take so long to fetch that later ones stop waiting for
-    /// it.
-    pub(super) fn may_be_late(&self) -> bool {
-        let is_split = |mishap: &Mishap| mishap.cuts_off() && mishap.victims.len() > 1;
-        self.setup.network != Network::Fast
-            || self.has_unnoticed_change()
-            || self.mishaps.iter().any(is_split)
-    }
-
-    /// **An interrupted return.** An author that freezes just after it has got a link again may
-    /// have sent its latest broadcast, and not yet those that were missed. Readers do not wait for
-    /// it.
-    pub(super) fn has_interrupted_catching_up(&self, author: usize) -> bool {
-        let own = (self.mishaps.iter()).filter(|mishap| mishap.victims.contains(&author));
-        own.filter(|mishap| mishap.stops() || mishap.cuts_off())
-            .any(|mishap| {
-                let start = ms(mishap.at_ms);
-                let ends = self.mishaps.iter().map(|earlier| ms(earlier.end_ms()));
-                ends.filter(|end| *end < start)
-                    .any(|end| start < end + RETURN_TIME)
-            })
     }
 
     /// Whether a member may have this error for a reason other than another member's absence: its
@@ -225,8 +199,8 @@ impl Exceptions {
         self.mishaps.iter().any(|mishap| self.is_outage(mishap))
     }
 
-    /// Whether a page freezes before it has links again after its last mishap. It cannot say that
-    /// it is hidden then, and the room sees one long absence.
+    /// **An interrupted return.** A page that freezes before it has links again after its last
+    /// mishap cannot say that it is hidden, and the room sees one long absence.
     fn interrupts_return(&self, member: usize, mishap: &Mishap) -> bool {
         let earlier = self.recent(self.origin + ms(mishap.at_ms), RETURN_TIME);
         earlier
@@ -293,29 +267,47 @@ impl Exceptions {
                 })
     }
 
-    /// Whether somebody may have been away for longer than messages are kept. Their age is judged
-    /// by their authors' clocks.
+    /// **A crash** takes along the messages that no survivor has, and so does a tab that is left.
+    pub(super) fn has_crashed(&self, member: usize) -> bool {
+        let mut own = (self.mishaps.iter()).filter(|mishap| mishap.victims.contains(&member));
+        own.any(|mishap| matches!(mishap.kind, Kind::Crash | Kind::Back))
+    }
+
+    /// Whether somebody may have been away for longer than messages are kept.
     pub(super) fn may_have_expired(&self) -> bool {
-        let error = MAX_CLOCK_DIFFERENCE * u32::from(self.setup.has_wrong_clocks);
         let end = self.mishaps.iter().map(Mishap::end_ms).max();
-        ms(end.unwrap_or(0)) + self.stretched(MEETING_TIME) + error > MESSAGES_KEPT_FOR
+        ms(end.unwrap_or(0)) + self.stretched(MEETING_TIME) > MESSAGES_KEPT_FOR
     }
 
-    /// How long before its start a broadcast may have been sent that a member still gets. It may
-    /// have waited for a link, and a distant author's fast clock makes it seem younger.
+    /// How long before a member's start `send` may have been called for a broadcast that the member
+    /// still gets. The broadcast may have waited for a link.
     pub(super) fn longest_lead(&self) -> Duration {
-        self.stretched(seconds(13)) + MAX_CLOCK_DIFFERENCE * u32::from(self.setup.has_wrong_clocks)
+        self.stretched(seconds(13))
     }
 
-    /// Members compare only those broadcasts that their own clocks date in the past. So the last
-    /// ones of a crashed author with a fast clock may take minutes to reach everybody.
-    pub(super) const fn may_delay_last_words(&self) -> bool {
-        self.setup.has_wrong_clocks
+    /// The times between which `reader` blocks `author`.
+    pub(super) fn blocks(
+        &self,
+        reader: usize,
+        author: usize,
+    ) -> impl Iterator<Item = (Instant, Instant)> {
+        let blocks = self.mishaps.iter().filter(move |mishap| {
+            mishap.kind == Kind::Block
+                && mishap.victims == [reader]
+                && (reader + 1) % self.setup.members == author
+        });
+        blocks.map(|block| {
+            (
+                self.origin + ms(block.at_ms),
+                self.origin + ms(block.end_ms()),
+            )
+        })
     }
 
-    /// **A crash** takes along the messages and writes that no survivor has.
-    pub(super) fn has_crash(&self) -> bool {
-        self.mishaps.iter().any(|mishap| mishap.kind == Kind::Crash)
+    /// Whether one of these members has recently blocked the other.
+    pub(super) fn are_estranged(&self, first: usize, second: usize, time: Instant) -> bool {
+        let mut blocks = self.blocks(first, second).chain(self.blocks(second, first));
+        blocks.any(|(start, end)| (start..=end + self.stretched(AFTERMATH)).contains(&time))
     }
 }
 

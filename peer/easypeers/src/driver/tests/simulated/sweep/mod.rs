@@ -37,7 +37,7 @@ fn is_full() -> bool {
 }
 
 /// Runs a simulation on a thread of its own, whose runtime ends all peers afterwards.
-fn simulate<T: Send, F: Future<Output = T>>(start: impl FnOnce() -> F + Send) -> T {
+pub(super) fn simulate<T: Send, F: Future<Output = T>>(start: impl FnOnce() -> F + Send) -> T {
     let run = || {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_all().start_paused(true).build().unwrap();

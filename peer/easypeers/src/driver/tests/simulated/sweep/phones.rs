@@ -277,9 +277,9 @@ fn a_creator_that_returns_from_sending_the_link_leaves_the_role_to_the_friend() 
 
 #[test]
 #[ignore = "slow"]
-fn a_member_that_has_missed_more_than_a_mebibyte_is_told() {
+fn a_member_that_has_missed_more_than_four_mebibytes_is_told() {
     for setup in rooms(2).into_iter().chain(rooms(3)) {
-        for (count, has_lagged) in [(90, false), (120, true)] {
+        for (count, has_lagged) in [(340, false), (450, true)] {
             simulate(|| async {
                 let room = Room::open(setup).await;
                 let [sender, reader] = [&room.devices[0], &room.devices[1]];
@@ -293,7 +293,7 @@ fn a_member_that_has_missed_more_than_a_mebibyte_is_told() {
                 for number in 0..count {
                     let photo = format!("{number:010000}");
                     sender.process.run(channel.send(&photo)).await.unwrap();
-                    sleep(ms(300)).await;
+                    sleep(ms(100)).await;
                 }
                 hit(&room, 1, APP_SWITCH, 0, false);
                 let mut received = Vec::new();
@@ -304,7 +304,7 @@ fn a_member_that_has_missed_more_than_a_mebibyte_is_told() {
                 assert_eq!(reader.seen().has_lagged, has_lagged, "{what}");
                 assert_eq!(received.len() < count, has_lagged, "{what}");
                 assert!(
-                    received.ends_with(&Vec::from_iter(count - 90..count)),
+                    received.ends_with(&Vec::from_iter(count - 340..count)),
                     "{what}"
                 );
             });

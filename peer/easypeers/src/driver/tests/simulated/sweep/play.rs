@@ -117,6 +117,15 @@ pub(super) fn hit(room: &Room, number: usize, kind: Kind, partition: u8, begins:
             host.set_udp(Udp::Blocked);
             process.kill();
         }
+        Kind::Block => {
+            let next = room.devices[(number + 1) % room.devices.len()]
+                .peer
+                .address();
+            match begins {
+                true => peer.block(next),
+                false => peer.unblock(next),
+            }
+        }
         Kind::Freeze => {
             host.set_udp(if begins { Udp::Blocked } else { room.udp() });
             process.set_stopped(begins);
@@ -142,7 +151,8 @@ pub(super) fn hit(room: &Room, number: usize, kind: Kind, partition: u8, begins:
             host.set_down(begins);
         }
         Kind::CutSockets if begins => host.cut_websockets(),
-        Kind::CutSockets | Kind::Upload | Kind::TrackerRestart | Kind::StoreOutage => {}
+        Kind::Back | Kind::CutSockets | Kind::Upload | Kind::TrackerRestart | Kind::StoreOutage => {
+        }
     }
 }
 
@@ -188,9 +198,14 @@ impl Play {
                     self.uploads
                         .push(tokio::spawn(async move { transfer.done().await.is_ok() }));
                 }
-                (Step::End, Kind::Crash) => {
+                (Step::Begin, Kind::Back) => device.leave_page().await,
+                (Step::End, Kind::Crash | Kind::Back) => {
+                    device.process.kill();
                     room.crashed.push(room.devices.remove(number));
-                    let device = room.start(number).await;
+                    let mut device = room.start(number).await;
+                    if mishap.kind == Kind::Back {
+                        device.take_over(room.crashed.last().unwrap());
+                    }
                     Activity::start(room, &device);
                     room.devices.insert(number, device);
                 }
@@ -362,10 +377,8 @@ pub(super) async fn play(scenario: &Scenario, know_mishaps: bool) -> Outcome {
     let missed_lines = missed_lines.unwrap_or(PATIENCE);
     play.promises.check_at_rest(&play.room);
     let exceptions = &play.promises.exceptions;
-    // A comparison lists 256 missed broadcasts a second, and a busy crowd sends thousands.
-    let is_crowd = scenario.room.members > 16 && scenario.room.pace == Pace::Busy;
-    let limit = exceptions.stretched(MAX_RECOVERY)
-        * (1 + u32::from(exceptions.has_unnoticed_change() || is_crowd));
+    let limit =
+        exceptions.stretched(MAX_RECOVERY) * (1 + u32::from(exceptions.has_unnoticed_change()));
     // A request that went into a dead socket is repeated only after its own timeout.
     let answer_limit = limit + seconds(2) * u32::from(exceptions.has_unnoticed_change());
     if recovery.max(missed_lines) > limit || answer > answer_limit {

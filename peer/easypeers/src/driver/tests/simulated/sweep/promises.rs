@@ -20,7 +20,8 @@ const MAX_CONNECTED_OVER_DEAD_LINKS: Duration = seconds(3);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Promise {
-    /// A broadcast reaches every member once and in order, or that member is told.
+    /// A broadcast reaches every member once and in order, or that member is told. Nobody else is
+    /// told.
     Delivery,
     /// No two members act as the host at once.
     OneHost,
@@ -156,7 +157,9 @@ impl Promises {
         for (member, at) in &leaves[checked..] {
             let exceptions = &self.exceptions;
             let is_right = |at| {
-                exceptions.may_leave(*member, at) || exceptions.has_own_outage(device.number, at)
+                exceptions.may_leave(*member, at)
+                    || exceptions.has_own_outage(device.number, at)
+                    || exceptions.are_estranged(device.number, *member, at)
             };
             if !is_right(*at) && !is_right(exceptions.possible_cause_time(device.number, *at)) {
                 let what = format!("{} has a leave for {member}", device.number);
@@ -219,20 +222,20 @@ impl Promises {
             .map(|device| BTreeSet::from_iter(device.activity.record().received.iter().copied()));
         let received: Vec<_> = received.collect();
         let running = room.devices.iter().map(|device| (device, false));
-        for (author, has_crashed) in running.chain(room.crashed.iter().map(|old| (old, true))) {
+        for (author, has_ended) in running.chain(room.crashed.iter().map(|old| (old, true))) {
             let sent = author.activity.record().sent.clone();
             for (number, at) in sent.into_iter().filter(|(_, at)| *at < until) {
                 let name = (author.activity.run, number);
                 let is_unread = || received.iter().all(|names| !names.contains(&name));
-                if has_crashed && (self.exceptions.may_delay_last_words() || is_unread()) {
+                if has_ended && self.exceptions.has_crashed(author.number) && is_unread() {
                     continue;
                 }
                 let lacks_it = |(reader, names): &(&Device, &BTreeSet<Name>)| {
                     reader.number != author.number
                         && reader.started < at
                         && !names.contains(&name)
-                        && !(self.exceptions.may_have_expired()
-                            && (reader.seen().has_lagged || author.seen().has_lagged))
+                        && !(self.exceptions.may_have_expired() && reader.seen().has_lagged)
+                        && !self.may_be_muted(reader, author, at)
                 };
                 if let Some((reader, _)) = room.devices.iter().zip(&received).find(lacks_it) {
                     return Some((reader.number, name));
@@ -240,6 +243,29 @@ impl Promises {
             }
         }
         None
+    }
+
+    /// Whether a block may have kept this broadcast from the reader. A block also mutes the earlier
+    /// broadcasts that have not arrived when it begins.
+    fn may_be_muted(&self, reader: &Device, author: &Device, sent: Instant) -> bool {
+        let mut blocks = self.exceptions.blocks(reader.number, author.number);
+        blocks.any(|(_, end)| sent <= end)
+    }
+
+    /// A member has `lagged` only if it lacks a broadcast that was sent since its start.
+    fn check_lagged(&mut self, room: &Room, reader: &Device) {
+        let received = BTreeSet::from_iter(reader.activity.record().received.clone());
+        let lacks_any_of = |author: &Device| {
+            let sent = author.activity.record().sent.clone();
+            author.number != reader.number
+                && sent.into_iter().any(|(number, at)| {
+                    at >= reader.started && !received.contains(&(author.activity.run, number))
+                })
+        };
+        if reader.seen().has_lagged && !room.devices.iter().chain(&room.crashed).any(lacks_any_of) {
+            let what = format!("{} has lagged, and has missed nothing", reader.number);
+            self.fail(room, Promise::Delivery, &what);
+        }
     }
 
     /// Checks the promises about messages and writes, once the room has come to rest.
@@ -253,6 +279,7 @@ impl Promises {
         }
         for reader in &room.devices {
             self.check_order(room, reader);
+            self.check_lagged(room, reader);
             for writer in &room.devices {
                 let value: Option<u32> = reader.activity.state.get(&writer.activity.key()).unwrap();
                 if value != writer.activity.record().written {
@@ -261,6 +288,17 @@ impl Promises {
                         reader.number, writer.number
                     );
                     self.fail(room, Promise::State, &what);
+                }
+                let last = writer.activity.record().position;
+                let known = reader
+                    .activity
+                    .record()
+                    .positions
+                    .get(&writer.activity.run)
+                    .copied();
+                if reader.number != writer.number && known != last {
+                    let what = format!("{} lacks the position of {}", reader.number, writer.number);
+                    self.fail(room, Promise::Delivery, &what);
                 }
             }
             let seen = reader.seen();
@@ -275,23 +313,20 @@ impl Promises {
 
     fn check_order(&mut self, room: &Room, reader: &Device) {
         let (mut last, mut all) = (BTreeMap::new(), BTreeSet::new());
-        let may_be_late = self.exceptions.may_be_late()
-            || self.exceptions.may_have_expired()
-            || self.exceptions.has_crash();
-        let received = reader.activity.record().received.clone();
+        let (received, wrong) = {
+            let record = reader.activity.record();
+            (record.received.clone(), record.wrong)
+        };
+        if let Some(name) = wrong {
+            let what = format!(
+                "{} reads {name:?} with a wrong user, or too late",
+                reader.number
+            );
+            self.fail(room, Promise::Delivery, &what);
+        }
         for name @ (run, number) in received {
-            let highest = last.entry(run).or_insert(number);
-            *highest = number.max(*highest);
-            let is_in_order = *highest == number;
-            let author = room
-                .devices
-                .iter()
-                .find(|device| device.activity.run == run);
-            let is_interrupted = author
-                .is_some_and(|author| self.exceptions.has_interrupted_catching_up(author.number));
-            let is_told =
-                (may_be_late || is_interrupted) && reader.activity.record().late.contains(&name);
-            if !all.insert(name) || !(is_in_order || is_told) {
+            all.insert(name);
+            if last.insert(run, number) >= Some(number) {
                 let what = format!("{} reads {name:?} twice or out of order", reader.number);
                 self.fail(room, Promise::Delivery, &what);
             }
@@ -303,6 +338,19 @@ impl Promises {
             if early.any(|(number, _)| all.contains(&(author.activity.run, *number))) {
                 let what = format!("{} reads a broadcast from before its start", reader.number);
                 self.fail(room, Promise::Delivery, &what);
+            }
+            for (start, end) in self
+                .exceptions
+                .blocks(reader.number, author.number)
+                .collect::<Vec<_>>()
+            {
+                let mut muted = sent
+                    .iter()
+                    .filter(|(_, at)| start < *at && *at + lead < end);
+                if muted.any(|(number, _)| all.contains(&(author.activity.run, *number))) {
+                    let what = format!("{} reads a member that it has blocked", reader.number);
+                    self.fail(room, Promise::Delivery, &what);
+                }
             }
         }
     }
@@ -351,8 +399,6 @@ mod tests {
                 mishaps: scenario.mishaps,
                 origin,
             };
-            assert_eq!(exceptions.has_interrupted_catching_up(1), is_excused);
-            assert!(!exceptions.has_interrupted_catching_up(0));
             assert_eq!(exceptions.may_leave(1, origin + seconds(8)), is_excused);
         }
     }
@@ -396,10 +442,14 @@ mod tests {
         let late = broken_in(async |room, promises| {
             let run = room.devices[0].activity.run;
             room.devices[1].activity.record().received = vec![(run, 2), (run, 1)];
-            room.devices[1].activity.record().late.extend([(run, 1)]);
             promises.check_at_rest(room);
         });
         assert_eq!(late, [Promise::Delivery]);
+        let needless = broken_in(async |room, promises| {
+            room.devices[1].seen().has_lagged = true;
+            promises.check_at_rest(room);
+        });
+        assert_eq!(needless, [Promise::Delivery]);
         let deceived = broken_in(async |room, promises| {
             // The guest cannot learn that the host has dropped their link.
             room.devices[1].host.set_down(true);

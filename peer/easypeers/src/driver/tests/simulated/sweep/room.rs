@@ -4,18 +4,25 @@ use std::collections::{BTreeSet, HashSet};
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use easypeers_proto::crypto::key::Key;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep};
 
+use super::super::workloads::backend::Backend;
 use super::super::{ms, seconds, until};
 use super::activity::Activity;
-use super::scenario::{Network, Setting, Setup};
+use super::scenario::{Access, Network, Setting, Setup};
 use crate::simulation::{Host, Line, Process, RealTracker, Stack, Tracker, Udp};
-use crate::{Easypeers, Event, IceServers, Identity, PeerId, Transport};
+use crate::{Easypeers, Event, IceServers, Identity, InfoHash, PeerId, Transport};
 
 /// How far the clocks of members 0, 1, 2 and so on are ahead, if clocks are wrong.
 const CLOCK_ERRORS_MS: [i64; 5] = [0, 90_000, -130_000, 20_000, 140_000];
+
+const TOPIC: &str = "sweep";
+
+/// Passes outlast every mishap, because a line is lost when its author's pass expires.
+const PASS_LIFETIME: std::time::Duration = seconds(3000);
 
 /// The events that a member's application has had.
 #[derive(Default)]
@@ -53,6 +60,25 @@ impl Device {
 
     pub(super) fn named_host(&self) -> Option<PeerId> {
         self.process.call(|| self.peer.host())
+    }
+
+    /// The user follows a link. The peer gets a moment for its goodbyes before the tab is frozen.
+    pub(super) async fn leave_page(&self) {
+        let (peer, leaves) = (self.peer.clone(), self.seen().leaves.len());
+        self.activity.stop();
+        self.process.spawn(async move { peer.leave().await });
+        sleep(ms(1)).await;
+        self.process.set_stopped(true);
+        // A peer that leaves reports a `leave` for every member.
+        self.seen().leaves.truncate(leaves);
+    }
+
+    /// Continues where `old` has stopped, as a tab does that returns from the back-forward cache.
+    pub(super) fn take_over(&mut self, old: &Self) {
+        self.peer.take_over(&old.peer);
+        self.started = old.started;
+        self.seen().has_lagged = old.seen().has_lagged;
+        (self.activity.record().received).clone_from(&old.activity.record().received);
     }
 
     /// The user switches to another tab or app.
@@ -126,7 +152,7 @@ pub(super) struct Room {
     /// The simulated tracker whose store the real ones borrow.
     pub(super) store: Tracker,
     pub(super) devices: Vec<Device>,
-    /// The earlier runs of the members that have crashed.
+    /// The earlier runs of the members that have crashed, or have returned by Back.
     pub(super) crashed: Vec<Device>,
     identities: Vec<Arc<Identity>>,
     random: Mutex<StdRng>,
@@ -143,7 +169,12 @@ impl Room {
         let url = is_cluster.then(|| url.as_str().into());
         let store = Tracker::start();
         let start = |_| {
-            let mut tracker = RealTracker::start(|settings| settings.cluster_url.clone_from(&url));
+            let mut tracker = RealTracker::start(|settings| {
+                settings.cluster_url.clone_from(&url);
+                if setup.access == Access::Pass {
+                    Backend::configure(settings);
+                }
+            });
             if setup.keeps {
                 tracker.use_store_of(&store);
             }
@@ -221,13 +252,21 @@ impl Room {
         let host = self.trackers[number.div_ceil(2) % self.trackers.len()].host(self.line());
         host.set_stack([Stack::Native, Stack::Browser][usize::from(setup.are_browsers)]);
         host.set_udp(self.udp());
-        let builder = Easypeers::topic("sweep").tracker(&host.tracker_url());
+        let builder = Easypeers::topic(TOPIC).tracker(&host.tracker_url());
         let builder = builder.options(|options| {
             options.identity = Some(Arc::clone(&self.identities[number]));
             options.host_timeout = setup.host_timeout_ms.map(ms);
             options.can_host = !(setup.has_spectator && number == 1);
             options.ice_servers = IceServers::Only(Vec::new());
             options.bind = vec![Ipv4Addr::LOCALHOST.into()];
+            match setup.access {
+                Access::Open => {}
+                Access::Key => options.key = Some(Key::edit_text(&[1; 32])),
+                Access::Pass => {
+                    let backend = Arc::new(Backend::with_lifetime(PASS_LIFETIME));
+                    options.token = Some(backend.token(TOPIC));
+                }
+            }
             if !setup.setting.has_fallback() {
                 options.transports = vec![Transport::WebRtc];
             }
@@ -265,7 +304,11 @@ impl Room {
 
     /// Returns a function that gives the number of the member with an address.
     pub(super) fn numbers(&self) -> impl Fn(PeerId) -> usize + use<> {
-        let addresses: Vec<_> = self.identities.iter().map(|id| id.address()).collect();
+        let address = |identity: &Arc<Identity>| match self.setup.access {
+            Access::Pass => identity.in_room(&InfoHash::of_topic(TOPIC)).address(),
+            _ => identity.address(),
+        };
+        let addresses: Vec<_> = self.identities.iter().map(address).collect();
         move |address| {
             addresses
                 .iter()

@@ -30,6 +30,25 @@ pub(super) struct Setup {
     pub(super) has_spectator: bool,
     /// The shared state is kept in the tracker's store.
     pub(super) keeps: bool,
+    #[serde(default)]
+    pub(super) access: Access,
+    /// Each member sends a position with `latest` along with each broadcast.
+    #[serde(default)]
+    pub(super) has_positions: bool,
+    /// Some broadcasts are too large for one frame.
+    #[serde(default)]
+    pub(super) has_large_values: bool,
+}
+
+/// What a member needs to get into the room.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Access {
+    #[default]
+    Open,
+    /// The room's edit key.
+    Key,
+    /// A pass from the backend.
+    Pass,
 }
 
 /// How often each member broadcasts, writes and asks the host.
@@ -39,8 +58,10 @@ pub(super) enum Pace {
     Quiet,
     /// Every second.
     Chatty,
-    /// Five times a second, which makes the room use its tree.
+    /// Five times a second.
     Busy,
+    /// Member 0 broadcasts nearly as often as the rate limit allows, and the others every second.
+    Limit,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,6 +119,10 @@ pub(super) enum Kind {
     Partition,
     /// A process is killed, and started again with the same identity.
     Crash,
+    /// A tab is left, and returns from the back-forward cache with a new peer.
+    Back,
+    /// The victim blocks the next member.
+    Block,
     /// A process is stopped. Its TCP connections stay open, and its WebRTC connections fall silent.
     Freeze,
     /// The scripts of a browser tab are suspended.
@@ -191,6 +216,9 @@ impl Setup {
             host_timeout_ms: None,
             has_spectator: false,
             keeps: false,
+            access: Access::Open,
+            has_positions: false,
+            has_large_values: false,
         }
     }
 
@@ -219,7 +247,10 @@ impl Mishap {
 
     /// Whether the victims stop running.
     pub(super) const fn stops(&self) -> bool {
-        matches!(self.kind, Kind::Crash | Kind::Freeze | Kind::Away(_))
+        matches!(
+            self.kind,
+            Kind::Crash | Kind::Back | Kind::Freeze | Kind::Away(_)
+        )
     }
 
     /// Whether the victims keep running, but cannot reach the other members.

@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::promises::Promise;
 use super::scenario::{
-    Absence, Kind, Mishap, Network, Pace, Page, Scenario, Setting, Setup, Sockets,
+    Absence, Access, Kind, Mishap, Network, Pace, Page, Scenario, Setting, Setup, Sockets,
 };
 use super::{check, complaint, in_parallel, play, run, simulate, variable};
 
@@ -31,13 +31,22 @@ fn draw_room(seed: u64, random: &mut StdRng) -> Setup {
         (Network::Distant, 1),
         (Network::Narrow, 1),
     ];
+    let access = weighted(
+        random,
+        &[(Access::Open, 3), (Access::Key, 1), (Access::Pass, 1)],
+    );
     Setup {
         seed,
         members,
         age: weighted(random, &[(3, 2), (8, 2), (150, 1)]),
         pace: weighted(
             random,
-            &[(Pace::Quiet, 4), (Pace::Chatty, 4), (Pace::Busy, 1)],
+            &[
+                (Pace::Quiet, 8),
+                (Pace::Chatty, 8),
+                (Pace::Busy, 2),
+                (Pace::Limit, u32::from(members <= 3)),
+            ],
         ),
         setting: weighted(
             random,
@@ -48,7 +57,11 @@ fn draw_room(seed: u64, random: &mut StdRng) -> Setup {
         has_wrong_clocks: random.random_bool(0.2),
         host_timeout_ms: random.random_bool(0.25).then_some(3000),
         has_spectator: random.random_bool(0.2),
-        keeps: random.random_bool(0.2),
+        // The simulated store takes no passes.
+        keeps: random.random_bool(0.2) && access != Access::Pass,
+        access,
+        has_positions: random.random_bool(0.3),
+        has_large_values: random.random_bool(0.2),
     }
 }
 
@@ -79,6 +92,9 @@ fn draw_mishap(room: Setup, random: &mut StdRng) -> Mishap {
         (Kind::Offline, 1),
         (Kind::Partition, 1),
         (Kind::Crash, 1),
+        (Kind::Back, 2),
+        // In a pair, a block would be a split.
+        (Kind::Block, 2 * u32::from(room.members > 2)),
         (Kind::Freeze, 1),
         (Kind::CutSockets, 1),
         (Kind::TrackerRestart, 1),
@@ -151,7 +167,9 @@ fn simpler(scenario: &Scenario) -> Vec<Scenario> {
         for mishap in &mut changed.mishaps {
             mishap.victims.retain(|victim| *victim < members);
         }
-        if changed != *scenario && !changed.mishaps.is_empty() {
+        let is_block = |mishap: &Mishap| mishap.kind == Kind::Block;
+        let is_split = members == 2 && changed.mishaps.iter().any(is_block);
+        if changed != *scenario && !is_split && !changed.mishaps.is_empty() {
             all.push(changed);
         }
     };
@@ -169,6 +187,9 @@ fn simpler(scenario: &Scenario) -> Vec<Scenario> {
     add(&|changed| changed.room.host_timeout_ms = None);
     add(&|changed| changed.room.has_spectator = false);
     add(&|changed| changed.room.keeps = false);
+    add(&|changed| changed.room.access = plain.access);
+    add(&|changed| changed.room.has_positions = false);
+    add(&|changed| changed.room.has_large_values = false);
     for index in 0..scenario.mishaps.len() {
         let mut add_absence = |change: fn(&mut Absence)| {
             add(&|changed| {

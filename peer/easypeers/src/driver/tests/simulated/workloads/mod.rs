@@ -7,7 +7,7 @@
 //! The expensive ones are smaller or shorter unless the environment has `WORKLOADS=full`.
 
 mod accounts;
-mod backend;
+pub(super) mod backend;
 mod budget;
 mod documents;
 mod fallback;

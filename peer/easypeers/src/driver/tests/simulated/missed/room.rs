@@ -1,0 +1,220 @@
+//! A room at the real tracker whose members can be stopped, and what each of them has read.
+
+use std::net::Ipv4Addr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::super::workloads::backend::Backend;
+use super::super::{ms, seconds, until};
+use crate::simulation::{Host, Line, Process, RealTracker, Udp};
+use crate::{
+    AppError, ChannelOptions, Easypeers, Event, IceServers, Identity, Options, Received, Value,
+};
+
+pub(super) struct Room {
+    pub(super) tracker: RealTracker,
+    pub(super) backend: Option<Arc<Backend>>,
+    udp: Udp,
+    /// How many processes have started.
+    runs: AtomicU64,
+}
+
+/// Plays a test over WebRTC and over the fallback. With a `pass_lifetime`, the room needs passes.
+pub(super) fn on_both_transports(
+    pass_lifetime: Option<Duration>,
+    test: impl AsyncFn(&Room) + Sync,
+) {
+    for udp in [Udp::Works, Udp::Blocked] {
+        println!("UDP: {udp:?}");
+        super::super::sweep::simulate(|| async {
+            tracker::seed_choices(1);
+            let tracker = RealTracker::start(|settings| {
+                if pass_lifetime.is_some() {
+                    Backend::configure(settings);
+                }
+            });
+            let room = Room {
+                tracker,
+                backend: pass_lifetime.map(|time| Arc::new(Backend::with_lifetime(time))),
+                udp,
+                runs: AtomicU64::new(0),
+            };
+            test(&room).await;
+        });
+    }
+}
+
+impl Room {
+    /// Starts `N` members, and waits until they know each other.
+    pub(super) async fn fill<const N: usize>(&self) -> [Person; N] {
+        let mut people = Vec::new();
+        for number in 0..N {
+            people.push(self.join(number as u8).await);
+        }
+        let is_whole = || (people.iter()).all(|person| person.peer.members().len() == N - 1);
+        until("the room", is_whole).await;
+        sleep(seconds(5)).await;
+        people.try_into().ok().unwrap()
+    }
+
+    /// Starts the member with this number, which decides its identity, and waits until it is in.
+    pub(super) async fn join(&self, number: u8) -> Person {
+        let person = self.start(number, 0, |_| {}).await;
+        person.process.run(person.peer.joined()).await.unwrap();
+        person
+    }
+
+    /// Starts a new peer in place of `old`, as a tab does that returns from the back-forward cache.
+    pub(super) async fn restore(&self, number: u8, old: &Person) -> Person {
+        let person = self.start(number, 0, |_| {}).await;
+        person.peer.take_over(&old.peer);
+        person
+    }
+
+    pub(super) async fn start(
+        &self,
+        number: u8,
+        clock_ahead_ms: i64,
+        change: impl FnOnce(&mut Options),
+    ) -> Person {
+        let host = self.tracker.host(Line {
+            latency: ms(15),
+            ..Line::default()
+        });
+        host.set_udp(self.udp);
+        let builder = Easypeers::topic("missed").tracker(&host.tracker_url());
+        let builder = builder.identity(Identity::from_seed(&[number; 32]));
+        let builder = builder.options(|options| {
+            options.ice_servers = IceServers::Only(Vec::new());
+            options.bind = vec![Ipv4Addr::LOCALHOST.into()];
+            options.token = self.backend.clone().map(|backend| backend.token("missed"));
+            change(options);
+        });
+        let process = Process::new(self.runs.fetch_add(1, Ordering::Relaxed), clock_ahead_ms);
+        let peer = process.run(builder.join()).await;
+        let (peer, seen) = (peer.unwrap(), Arc::<Mutex<Seen>>::default());
+        let (mut events, record) = (peer.all_events(), Arc::clone(&seen));
+        process.spawn(async move {
+            while let Some(event) = events.next().await {
+                let mut seen = record.lock().unwrap();
+                match event {
+                    Event::Channel(batch) => {
+                        let values = batch.messages.iter().cloned().map(Result::unwrap);
+                        (seen.values).extend(values.map(|value| (Arc::clone(&batch.name), value)));
+                    }
+                    Event::Lagged(_) => seen.has_lagged = true,
+                    Event::Connect(_) => seen.links.push(Instant::now()),
+                    _ => {}
+                }
+            }
+        });
+        Person {
+            host,
+            process,
+            peer,
+            seen,
+        }
+    }
+}
+
+#[derive(Default)]
+struct Seen {
+    /// The values of all channels, each with its channel's name.
+    values: Vec<(Arc<str>, Received<Value>)>,
+    has_lagged: bool,
+    /// When each link came up.
+    links: Vec<Instant>,
+}
+
+pub(super) struct Person {
+    pub(super) host: Host,
+    pub(super) process: Process,
+    pub(super) peer: Easypeers,
+    seen: Arc<Mutex<Seen>>,
+}
+
+impl Person {
+    /// Stops the process, and closes its sockets.
+    pub(super) fn go_away(&self) {
+        self.sleep();
+        self.host.cut_websockets();
+    }
+
+    /// Stops the process while its sockets stay open, as a closed laptop does.
+    pub(super) fn sleep(&self) {
+        self.process.set_stopped(true);
+        self.host.set_down(true);
+    }
+
+    pub(super) fn come_back(&self) {
+        self.seen.lock().unwrap().links.clear();
+        self.host.set_down(false);
+        self.process.set_stopped(false);
+    }
+
+    pub(super) async fn close(&self) {
+        self.process.run(self.peer.close()).await;
+    }
+
+    pub(super) async fn try_send(
+        &self,
+        channel: &str,
+        text: &str,
+        options: ChannelOptions,
+    ) -> Result<(), AppError> {
+        let (channel, text) = (self.peer.channel_sender(channel)?, text.to_owned());
+        self.process.run(channel.send_with(&text, options)).await
+    }
+
+    pub(super) async fn send(&self, channel: &str, text: &str) {
+        let sent = self.try_send(channel, text, ChannelOptions::default());
+        sent.await.unwrap();
+    }
+
+    pub(super) async fn say(&self, line: &str) {
+        self.send("chat", line).await;
+    }
+
+    /// Sends the numbers below `count`, one after each `pause`, and returns them. It does not wait
+    /// for one `send` before it calls the next, as a game loop does not.
+    pub(super) async fn count(&self, channel: &str, count: u32, pause: Duration) -> Vec<String> {
+        let sends = (0..count).map(|number| async move {
+            sleep(pause * number).await;
+            self.send(channel, &number.to_string()).await;
+            number.to_string()
+        });
+        futures_util::future::join_all(sends).await
+    }
+
+    pub(super) fn received(&self, channel: &str) -> Vec<Received<Value>> {
+        let seen = self.seen.lock().unwrap();
+        let values = seen.values.iter().filter(|(name, _)| **name == *channel);
+        values.map(|(_, value)| value.clone()).collect()
+    }
+
+    pub(super) fn read(&self, channel: &str) -> Vec<String> {
+        let text = |received: Received<Value>| crate::Payload::from_value(received.value).unwrap();
+        self.received(channel).into_iter().map(text).collect()
+    }
+
+    pub(super) fn has_lagged(&self) -> bool {
+        self.seen.lock().unwrap().has_lagged
+    }
+
+    /// Waits for the first link since the return, and returns when it came up.
+    pub(super) async fn first_link(&self) -> Instant {
+        let first = || self.seen.lock().unwrap().links.first().copied();
+        until("a link", || first().is_some()).await;
+        first().unwrap()
+    }
+
+    /// Asserts that the member has read exactly these lines of the chat, and has had no `lagged`.
+    #[track_caller]
+    pub(super) fn assert_chat(&self, lines: &[impl AsRef<str>]) {
+        let lines = lines.iter().map(|line| line.as_ref().to_owned()).collect();
+        assert_eq!((self.read("chat"), self.has_lagged()), (lines, false));
+    }
+}
