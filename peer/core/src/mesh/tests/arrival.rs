@@ -132,7 +132,8 @@ fn a_message_that_was_dropped_for_a_slow_neighbour_has_not_arrived() {
     assert_eq!(world.unconfirmed(), [id]);
     world.full.clear();
     world.input(0, Input::LinkClosed(fast));
-    world.run(Duration::from_secs(1));
+    // The neighbour has asked in vain several times, and waits longer each time.
+    world.run(Duration::from_secs(6));
     assert_eq!(world.delivered(1, id), 1);
     assert_eq!(world.unconfirmed(), []);
 }

@@ -113,5 +113,7 @@ fn a_probe_that_has_waited_in_a_queue_is_no_wrong_clock() {
     world.nodes[1].skew_ms = -68_000;
     world.overlook_sleep();
     world.run(Duration::from_secs(10));
-    assert!(matches!(clock_off(&world, 0)[..], [Some(68_000..)]));
+    // The offset is known to within the link's latency.
+    let told = clock_off(&world, 0);
+    assert!(matches!(told[..], [Some(67_950..68_050)]), "{told:?}");
 }

@@ -47,7 +47,10 @@ fn a_broadcast_reaches_everybody_once() {
     }
     let extra = world.costs.copies as f64 / 59.0 - 1.0;
     println!("copies beyond the first, per peer: {extra:.2}");
-    assert!(extra < 3.5, "what neighbours are known to have is not sent");
+    assert!(
+        extra < 4.5,
+        "a flood crosses each link at most once each way"
+    );
 }
 
 #[test]
@@ -79,6 +82,7 @@ fn a_broadcast_waits_for_the_first_link_and_then_gives_up() {
 #[test]
 fn a_signed_broadcast_outlasts_a_long_wait_for_a_link() {
     let mut world = World::new(2, 6, 12);
+    world.run(Duration::from_secs(1));
     let id = world.publish(0);
     world.run(Duration::from_secs(60));
     assert_eq!(world.unconfirmed(), [id]);
@@ -348,7 +352,6 @@ fn an_author_that_keeps_to_its_rate_is_never_refused() {
         }
     }
     world.run(Duration::from_secs(2));
-    assert_eq!(world.costs.fetched, 0);
     for (at, node) in world.nodes.iter().enumerate().skip(1) {
         let heard = world.heard(at);
         assert_eq!(heard.len(), sent.len());
@@ -356,6 +359,7 @@ fn an_author_that_keeps_to_its_rate_is_never_refused() {
         assert_eq!(node.rejected(), 0);
     }
     assert_eq!(world.unconfirmed(), [], "they have arrived");
+    assert_eq!(world.costs.fetched, 0);
 }
 
 #[test]

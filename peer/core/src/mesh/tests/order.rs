@@ -274,5 +274,7 @@ fn a_newcomer_in_a_stream_hears_it_within_a_second() {
         assert!(step < 120 || !world.heard(2).is_empty(), "step {step}");
     }
     world.run(SECOND);
-    assert_eq!(world.heard(2), sent[30..]);
+    // Its start is known to within a round trip to the author, in which five messages are sent.
+    let heard = world.heard(2);
+    assert!(sent.ends_with(&heard) && (120..=125).contains(&heard.len()));
 }

@@ -325,10 +325,8 @@ fn an_item_waits_for_a_link_unless_nobody_else_is_here() {
     assert!(test.next().is_none());
     assert!(test.answer(item).is_none(), "others may be here");
     test.is_alone = true;
-    assert!(
-        test.next().is_some(),
-        "it is signed for members that are away"
-    );
+    let (kept, _) = test.next().expect("it is signed for members that are away");
+    test.sender.on_published(kept.id);
     assert!(test.next().is_none());
     assert!(test.answer(item).unwrap().is_ok());
     assert!(test.answer(plain).is_none(), "it still waits");
@@ -345,6 +343,7 @@ fn a_large_item_is_kept_if_the_last_member_leaves_while_it_is_cut() {
     test.sender
         .on_pieces(clocks(test.now), pieces, &mut test.signer);
     let (manifest, _) = test.next().unwrap();
+    test.sender.on_published(manifest.id);
     assert_eq!(test.answer(call), Some(Ok(Answer::Sent(manifest.id))));
 }
 

@@ -191,5 +191,6 @@ fn a_goodbye_on_a_slow_link_gets_the_time_of_its_round_trip() {
     run(&mut world, 60 * SECOND);
     let began = world.now;
     assert_eq!(world.close(&[0], |_| {}), [0]);
-    assert!((2 * SECOND..3 * SECOND).contains(&(world.now - began)));
+    let took = world.now - began;
+    assert!((2 * SECOND..3 * SECOND).contains(&took), "{took:?}");
 }

@@ -7,7 +7,7 @@ use easypeers_proto::crypto::envelope::Content;
 use super::host::number;
 use super::room::Room;
 use crate::peer::world::{SECOND, STEP};
-use crate::peer::{Failure, Peer};
+use crate::peer::{Answer, Failure, Peer};
 
 /// A room whose only member has saved a count and left. Also returns that count.
 fn deserted_room() -> (Room, u64) {
@@ -130,7 +130,7 @@ fn requests_of_a_host_whose_only_guest_sleeps_wait_until_it_is_the_host_again() 
 }
 
 #[test]
-fn values_for_members_that_are_still_reconnecting_are_not_reported_as_sent() {
+fn values_for_members_that_are_still_reconnecting_are_kept_but_not_reported_as_received() {
     let mut room = Room::new(1, 2, false);
     room.is_counting = false;
     room.tracker().started = None;
@@ -146,7 +146,15 @@ fn values_for_members_that_are_still_reconnecting_are_not_reported_as_sent() {
     };
     let early = send(&mut room);
     room.run(11 * SECOND);
-    assert_eq!(room.world.answer(0, early), Some(&Err(Failure::NoLink)));
+    let Some(&Ok(Answer::Sent(id))) = room.world.answer(0, early) else {
+        panic!("{:?}", room.world.answer(0, early));
+    };
+    let flush = room.world.call(0, Peer::flush);
+    room.run(20 * SECOND);
+    assert_eq!(
+        room.world.answer(0, flush),
+        Some(&Err(Failure::NotReceived(vec![id])))
+    );
     // Once it has waited for the other member in vain, it is alone.
     let late = send(&mut room);
     room.run(5 * SECOND);
