@@ -91,12 +91,12 @@ impl Handover {
     }
 
     fn unvouched(&self) -> impl Iterator<Item = &Tracked> {
-        let unvouched = self
-            .tracked
-            .iter()
-            .rev()
-            .filter(|tracked| !tracked.is_vouched);
-        unvouched.take(self.waiting)
+        // They are usually the last few, so the oldest of them is searched from the end.
+        let newest_first = self.tracked.iter().enumerate().rev();
+        let unvouched = newest_first.filter(|(_, tracked)| !tracked.is_vouched);
+        let oldest = unvouched.take(self.waiting).last();
+        let first = oldest.map_or(self.tracked.len(), |(at, _)| at);
+        (self.tracked.range(first..)).filter(|tracked| !tracked.is_vouched)
     }
 
     /// When this message, or one before it, last made progress.
@@ -108,7 +108,7 @@ impl Handover {
         })
     }
 
-    /// The messages that nobody vouches for, newest first, and when each last made progress.
+    /// The messages that nobody vouches for, oldest first, and when each last made progress.
     ///
     /// With `only_plain`, the messages of channels are left out.
     pub(crate) fn waiting(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
