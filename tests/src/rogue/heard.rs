@@ -116,7 +116,7 @@ impl Heard {
             }
             Frame::Gossip(gossip) => self.on_gossip(me, gossip),
             // Earlier broadcasts are sent only on request.
-            Frame::Positions(positions) if !is_complete && !positions.answers => {
+            Frame::Positions(positions) if !is_complete && positions.answers.is_none() => {
                 let wants = positions.list.iter().map(|position| Want {
                     log: position.log,
                     after: 0,

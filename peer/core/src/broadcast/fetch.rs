@@ -203,7 +203,8 @@ impl Broadcast {
         let Some((log, fetch)) = self.logs.get(id).and_then(|log| Some((log, log.fetch?))) else {
             return;
         };
-        if log.contains(fetch.through) {
+        // In a latest log, only the whole answer shows which messages were replaced.
+        if fetch.through <= log.have || (!id.is_latest() && log.keeps(fetch.through)) {
             self.settle_fetch(now, neighbors, id, true);
         } else if now >= self.end_of(now, neighbors, fetch) {
             self.settle_fetch(now, neighbors, id, false);
@@ -337,13 +338,16 @@ impl Broadcast {
             return;
         };
         remote.was_asked = true;
+        let is_next_batch = std::mem::take(&mut remote.has_more);
         log.fetch = Some(Fetch {
             link,
             after: want.after,
             through: want.through.min(remote.have),
             sent: now,
+            received: 0,
+            count: None,
         });
-        if gap_end.is_none() && log.path.is_stream && is_trusted {
+        if gap_end.is_none() && log.path.is_stream && is_trusted && !is_next_batch {
             let is_source = log.path.source == Some(link);
             self.replace_source(now, id, Some(link).filter(|_| !is_source));
             if is_source {
@@ -359,6 +363,7 @@ impl Broadcast {
         neighbors: &Neighbors,
         link: LinkId,
         end: &Position,
+        count: u64,
     ) {
         let Some(log) = self.logs.get_mut(end.log) else {
             return;
@@ -370,13 +375,25 @@ impl Broadcast {
             return self.settle_fetch(clocks.mono, neighbors, end.log, false);
         }
         if end.have > fetch.after {
-            fetch.through = end.have;
+            (fetch.through, fetch.count) = (end.have, Some(count));
         }
-        // What the answer has left out of a latest log was replaced.
-        let have = end.have.min(log.top());
-        if end.log.is_latest() && have > log.have {
-            log.have = have;
-            self.on_progress(clocks, end.log);
+        if let Some(remote) = log.remotes.get_mut(&link) {
+            remote.has_more = end.have < remote.have;
+        }
+        self.count_answer(clocks, end.log, link, 0);
+    }
+
+    /// Counts messages of an answer. What a complete answer has left out of a latest log was
+    /// replaced.
+    pub(super) fn count_answer(&mut self, clocks: Now, id: LogId, link: LinkId, more: u64) {
+        if let Some(log) = self.logs.get_mut(id).filter(|_| id.is_latest())
+            && let Some(fetch) = log.fetch.as_mut().filter(|fetch| fetch.link == link)
+        {
+            fetch.received = fetch.received.saturating_add(more);
+            if fetch.count.is_some_and(|count| count <= fetch.received) {
+                log.have = fetch.through.min(log.top()).max(log.have);
+                self.on_progress(clocks, id);
+            }
         }
     }
 
@@ -485,6 +502,7 @@ impl Broadcast {
         } else {
             through
         };
+        let answers = Some(entries.len() as u64);
         for entry in entries {
             add(&mut self.counters.forwarded, u64::from(!log.is_own));
             self.out.push(Output::SendGossip {
@@ -499,7 +517,7 @@ impl Broadcast {
         }
         let end = Positions {
             list: vec![log.position(want.log, link, through)],
-            answers: true,
+            answers,
             ..Positions::default()
         };
         self.out.push(send(link, end));

@@ -53,15 +53,12 @@ struct Tracked {
     /// When the message began to wait, or was vouched for.
     since: Mono,
     witnesses: Vec<PeerId>,
+    /// Some member has had the message, even if it cannot vouch.
+    is_received: bool,
     is_vouched: bool,
 }
 
 impl Tracked {
-    /// Whether some member has the message, even if it cannot vouch.
-    const fn is_received(&self) -> bool {
-        self.is_orphan || !self.witnesses.is_empty()
-    }
-
     fn is_plain(&self) -> bool {
         self.message.lane == Lane::PLAIN
     }
@@ -103,7 +100,7 @@ impl Handover {
     fn last_progress(&self, tracked: &Tracked) -> Mono {
         tracked.since.max(match tracked.message.is_manifest() {
             true => self.fetched,
-            false if tracked.witnesses.is_empty() && !tracked.is_for_absent => self.confirmed,
+            false if !tracked.is_received && !tracked.is_for_absent => self.confirmed,
             false => Mono::ZERO,
         })
     }
@@ -120,7 +117,7 @@ impl Handover {
     /// The waiting messages that some member has received: each id, whether we are the author, and
     /// the last progress.
     pub(crate) fn received(&self) -> impl Iterator<Item = (MessageId, bool, Mono)> {
-        let received = self.unvouched().filter(|tracked| tracked.is_received());
+        let received = self.unvouched().filter(|tracked| tracked.is_received);
         received.map(|tracked| {
             (
                 tracked.message.id,
@@ -133,7 +130,7 @@ impl Handover {
     /// Stops waiting for the messages that some member has received. Call this when nobody stays in
     /// the room to vouch.
     pub(crate) fn release_received(&mut self) {
-        self.retain(&|tracked| tracked.is_vouched || !tracked.is_received());
+        self.retain(&|tracked| tracked.is_vouched || !tracked.is_received);
     }
 
     /// Forgets messages that were reported to the application as not received, so that they fail no
@@ -176,6 +173,7 @@ impl Handover {
             published: now,
             since: now,
             witnesses: Vec::new(),
+            is_received: false,
             is_vouched: false,
         });
     }
@@ -186,7 +184,7 @@ impl Handover {
         if self.tracked.len() < MAX_TRACKED_MESSAGES {
             self.add(now, message, true);
             if let Some(added) = self.tracked.back_mut() {
-                added.is_orphan = true;
+                (added.is_orphan, added.is_received) = (true, true);
             }
         }
     }
@@ -196,9 +194,17 @@ impl Handover {
     }
 
     /// Replaces the list of unreliable members. Messages for which only they have recently vouched
-    /// wait again.
-    pub(crate) fn set_unreliable(&mut self, now: Mono, members: Vec<PeerId>) {
+    /// wait again. A member that drops off the list vouches again only if it `is_linked`.
+    pub(crate) fn set_unreliable(
+        &mut self,
+        now: Mono,
+        members: Vec<PeerId>,
+        is_linked: &dyn Fn(PeerId) -> bool,
+    ) {
         self.expire(now);
+        for tracked in &mut self.tracked {
+            (tracked.witnesses).retain(|peer| !self.unreliable.contains(peer) || is_linked(*peer));
+        }
         let new = members
             .iter()
             .filter(|member| !self.unreliable.contains(member));
@@ -239,12 +245,13 @@ impl Handover {
             // Only a plain broadcast must reach an application. For a channel's values, a neighbour
             // that started later is good enough.
             let is_too_late =
-                tracked.is_plain() && !tracked.is_received() && witness.started > tracked.published;
+                tracked.is_plain() && !tracked.is_received && witness.started > tracked.published;
             if has(&tracked.message) && !is_too_late && !tracked.witnesses.contains(&witness.peer) {
                 if tracked.witnesses.len() == MAX_WITNESSES {
                     tracked.witnesses.remove(0);
                 }
                 tracked.witnesses.push(witness.peer);
+                tracked.is_received = true;
             }
         }
         self.judge(now, &[]);

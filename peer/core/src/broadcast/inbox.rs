@@ -139,6 +139,9 @@ impl Inbox {
 
     /// Merges the next messages at least until this time. `log` is one that has missed messages.
     pub(super) fn merge(&mut self, now: Mono, until: Mono, log: Option<LogId>) {
+        if self.end().is_some_and(|end| end < now) {
+            self.merge.take_if(|merge| merge.held.is_empty());
+        }
         let merge = self.merge.get_or_insert_with(|| Merge {
             began: now,
             until,
@@ -155,8 +158,13 @@ impl Inbox {
         };
     }
 
-    /// When the merge ends, unless more messages are awaited by then.
+    /// When the messages that are being merged are due.
     pub(super) fn deadline(&self) -> Option<Mono> {
+        self.merge.as_ref()?.held.first().and(self.end())
+    }
+
+    /// When the merge ends, unless more messages are awaited by then.
+    fn end(&self) -> Option<Mono> {
         let merge = self.merge.as_ref()?;
         Some(match self.awaited.is_empty() {
             true => merge.until,
@@ -166,7 +174,7 @@ impl Inbox {
 
     /// Ends the merge if it is due by this time, or holds too much.
     pub(super) fn end_merge(&mut self, until: Mono, out: &mut Vec<Output>) {
-        let is_due = self.deadline() <= Some(until) || self.bytes > MAX_BYTES;
+        let is_due = self.end() <= Some(until) || self.bytes > MAX_BYTES;
         if let Some(Merge { mut held, .. }) = self.merge.take_if(|_| is_due) {
             held.sort_by_key(|delivery| delivery.message.clock_ms());
             let bytes = held.iter().map(Delivery::weight).sum();

@@ -184,6 +184,7 @@ impl Broadcast {
         if is_wanted {
             self.receive(clocks, neighbors, id, arrival);
         }
+        self.count_answer(clocks, id, link, way.is_fetched.into());
         self.on_progress(clocks, id);
         self.review(clocks, neighbors, id);
     }
@@ -300,6 +301,13 @@ impl Broadcast {
         let link = message.link;
         if refusal == Refusal::Duplicate {
             add(&mut self.counters.duplicates, 1);
+            if let Some(id) = message
+                .log
+                .filter(|id| id.is_latest() && message.way.is_fetched)
+            {
+                self.count_answer(now, id, link, 1);
+                self.review(now, neighbors, id);
+            }
             return self
                 .large
                 .add_source(now.mono, link, message.id, &mut self.out);

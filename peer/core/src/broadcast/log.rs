@@ -64,6 +64,8 @@ pub(super) struct Remote {
     pub(super) overdue: Option<(Mono, u64)>,
     /// We have sent this neighbour a WANT, at any time.
     pub(super) was_asked: bool,
+    /// Its last answer had no room for all that it has.
+    pub(super) has_more: bool,
     /// How many WANT frames in a row have failed.
     pub(super) failures: u8,
 }
@@ -76,6 +78,9 @@ pub(super) struct Fetch {
     pub(super) after: u64,
     pub(super) through: u64,
     pub(super) sent: Mono,
+    /// How many messages of the answer have arrived, and how many it has.
+    pub(super) received: u64,
+    pub(super) count: Option<u64>,
 }
 
 #[derive(Debug, Default)]

@@ -197,8 +197,8 @@ impl Broadcast {
                 add(&mut self.counters.rejected, 1);
                 continue;
             }
-            if frame.answers {
-                self.on_answer(clocks, neighbors, link, position);
+            if let Some(count) = frame.answers {
+                self.on_answer(clocks, neighbors, link, position, count);
             }
             self.confirm(clocks, neighbors, link, position.log);
             self.consider_source(clocks.mono, position.log, link);

@@ -54,7 +54,7 @@ fn positions(link: LinkId, list: Vec<Position>, answers: bool) -> Input {
         link,
         Positions {
             list,
-            answers,
+            answers: answers.then_some(0),
             ..Positions::default()
         },
     )

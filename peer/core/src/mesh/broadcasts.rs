@@ -82,7 +82,8 @@ impl Mesh {
     pub(crate) fn set_unreliable(&mut self, now: Now, members: Vec<PeerId>) -> bool {
         let has_changed = self.broadcast.handover.unreliable() != members;
         if has_changed {
-            self.broadcast.handover.set_unreliable(now.mono, members);
+            let is_linked = |peer| (self.neighbors.up_links()).any(|(_, link)| link.peer == peer);
+            (self.broadcast.handover).set_unreliable(now.mono, members, &is_linked);
             self.hurry(now);
         }
         has_changed

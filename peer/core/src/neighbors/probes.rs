@@ -163,6 +163,10 @@ impl Neighbors {
         match link.probe {
             // Any frame since the probe shows that the neighbour is alive, even without a PONG.
             Some(probe) if link.last_heard > probe.sent => {
+                // If both ends probe at once, this is all that they learn of a slow round trip.
+                let waited = now.mono.saturating_sub(probe.sent.into());
+                let least = waited.min(PROBE_TIMEOUT_BOUNDS.0);
+                link.rtt = link.rtt().map(|rtt| rtt.max(least).into());
                 link.probe = None;
                 link.is_congested = true;
             }

@@ -264,7 +264,7 @@ impl<'a> Choices<'a> {
                 list: self.list(|choices| choices.position(now)),
                 complete_ms: self.flag().then(|| self.time_ms(now)),
                 asks: self.flag(),
-                answers: self.flag(),
+                answers: self.flag().then(|| self.flag().into()),
             }
             .into(),
             10 => Want {

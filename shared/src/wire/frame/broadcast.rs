@@ -141,9 +141,9 @@ pub struct Positions {
     pub complete_ms: Option<u64>,
     /// The receiver should send its changed positions at once.
     pub asks: bool,
-    /// This frame ends the answer to a WANT. Its position stops at the last broadcast of that
-    /// answer.
-    pub answers: bool,
+    /// This frame ends the answer to a WANT, which has this many broadcasts. The frame may overtake
+    /// them. Its position stops at the last one.
+    pub answers: Option<u64>,
 }
 
 impl Positions {
@@ -157,7 +157,7 @@ impl Positions {
 
 impl FrameFields for Positions {
     const KIND: u8 = 0x21;
-    const MAX_LEN: usize = HEADER_LEN + list_len(Self::MAX, Position::MAX_LEN) + U64_LEN;
+    const MAX_LEN: usize = HEADER_LEN + list_len(Self::MAX, Position::MAX_LEN) + 2 * U64_LEN;
 
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         let has = |flag: u8| flags & flag != 0;
@@ -165,13 +165,13 @@ impl FrameFields for Positions {
             list: read_list(reader, Self::MAX, Position::MIN_LEN, Position::read)?,
             complete_ms: has(Self::FLAG_FIRST).then(|| reader.u64()).transpose()?,
             asks: has(Self::FLAG_ASKS),
-            answers: has(Self::FLAG_ANSWERS),
+            answers: has(Self::FLAG_ANSWERS).then(|| reader.u64()).transpose()?,
         })
     }
 
     fn flags(&self) -> u8 {
         flag(self.asks, Self::FLAG_ASKS)
-            | flag(self.answers, Self::FLAG_ANSWERS)
+            | flag(self.answers.is_some(), Self::FLAG_ANSWERS)
             | flag(self.complete_ms.is_some(), Self::FLAG_FIRST)
     }
 
@@ -181,6 +181,7 @@ impl FrameFields for Positions {
             position.write(out);
         }
         write_numbers(self.complete_ms.as_slice(), out);
+        write_numbers(self.answers.as_slice(), out);
     }
 }
 

@@ -86,7 +86,7 @@ fn all() -> Vec<Frame> {
         .into(),
         Positions {
             asks: true,
-            answers: true,
+            answers: Some(3),
             ..Positions::default()
         }
         .into(),
@@ -517,7 +517,7 @@ fn largest(more: usize) -> Vec<Frame> {
             ],
             complete_ms: Some(u64::MAX),
             asks: true,
-            answers: true,
+            answers: Some(u64::MAX),
         }
         .into(),
         Want {

@@ -614,7 +614,9 @@ impl LargeMessages {
             if has_timed_out || source.is_none() {
                 held.cancel_requests();
                 // While we are cut off, nobody has failed to send the message.
-                held.timeouts = held.timeouts.saturating_add(neighbors.has_mesh_link().into());
+                held.timeouts = held
+                    .timeouts
+                    .saturating_add(neighbors.has_mesh_link().into());
                 // Any neighbour may have the message by now, even if it never sent us the manifest.
                 for (link, _) in neighbors.mesh_links() {
                     if !held.sources.contains(&link) {

@@ -130,6 +130,8 @@ fn a_large_message_outlasts_the_neighbour_that_had_it_first() {
             world.wake(0, Duration::ZERO);
         }
     });
+    // A member that wakes waits a moment for other missed messages.
+    run(&mut world, SECOND / 4);
     assert_eq!((lost, world.heard(0).len()), (vec![0, 0], 1));
 }
 
