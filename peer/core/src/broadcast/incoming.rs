@@ -41,9 +41,17 @@ impl Broadcast {
             Some(id) => (self.logs.get(id)).is_some_and(|log| log.contains(message.sequence)),
             None => self.seen.contains(&message.id),
         };
+        // A message that follows one which the application has had cannot be a replay. It may have
+        // been kept for minutes, on top of the error of its author's clock.
+        let log = message.log.and_then(|id| self.logs.get(id));
+        let is_sequel = (log.and_then(|log| log.wanted_from)).is_some_and(|n| n < message.sequence);
+        let kept_ms = match is_sequel && message.way.is_fetched && message.time_ms < now.wall_ms {
+            true => ms(super::KEPT_FOR),
+            false => 0,
+        };
         if is_known {
             Some(Refusal::Duplicate)
-        } else if !is_timely(now.wall_ms, message, 0) {
+        } else if !is_timely(now.wall_ms, message, kept_ms) {
             Some(Refusal::OtherTime)
         } else {
             let context = self.context(now.mono, neighbors, message);

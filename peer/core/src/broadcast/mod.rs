@@ -506,6 +506,7 @@ impl Broadcast {
         for &(id, have) in &delivered.logs {
             if let Some(log) = self.logs.get_or_add(id) {
                 (log.have, log.dropped) = (have, have);
+                log.wanted_from = delivered.continues.then_some(have);
             }
         }
     }
