@@ -421,7 +421,11 @@ impl Broadcast {
                 };
                 match self.outlets.keys().all(is_past) {
                     true => PATIENCE_IF_GONE,
-                    false => PATIENCE_IF_SOUGHT,
+                    // The median counts a link that has not been measured yet as fast.
+                    false => {
+                        let links = self.outlets.keys().map(|link| round_trip(neighbors, *link));
+                        PATIENCE_IF_SOUGHT + links.max().unwrap_or_default() * 4
+                    }
                 }
             }
             None if is_offered || id.is_latest() => return None,
