@@ -95,7 +95,10 @@ impl Promises {
             self.check_status(room, device);
             let watch = self.watches.entry(device.activity.run).or_default();
             let before = std::mem::replace(&mut watch.count, device.activity.count());
-            if watch.count < before {
+            // The updates of a former host run again, and may displace the host's until those have
+            // run again too. The host itself never sees that.
+            let is_intact = |host: &Device| host.is_host() && host.activity.count() >= before;
+            if watch.count < before && !room.devices.iter().any(is_intact) {
                 let what = format!("the count of {} fell from {before}", device.number);
                 self.fail(room, Promise::State, &what);
             }
