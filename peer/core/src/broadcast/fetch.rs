@@ -78,8 +78,9 @@ impl Broadcast {
         (self.outlets.get(&link)).is_some_and(|outlet| now < outlet.shunned_until)
     }
 
-    /// Prefers other neighbours to this one for a while. If no other is left and nothing comes by itself, we look for more.
-    fn shun(&mut self, now: Mono, link: LinkId) {
+    /// Prefers other neighbours to this one for a while. If no other is left and nothing comes by
+    /// itself, we look for more.
+    pub(super) fn shun(&mut self, now: Mono, link: LinkId) {
         let was_shunned = self.is_shunned(now, link);
         if let Some(outlet) = self.outlets.get_mut(&link) {
             let is_repeated = (Mono::ZERO + SHUN_TIME..now).contains(&outlet.shunned_until);
@@ -123,10 +124,10 @@ impl Broadcast {
             Duration::ZERO
         } else if self.traffic.is_overloaded(now) {
             self.traffic.delay_under_overload()
-        } else if log.path.source.is_some() {
-            hop * 2
         } else if now < self.repairs_until {
             hop
+        } else if log.path.source.is_some() {
+            hop * 2
         } else {
             hop * (self.tree.distance(link).clamp(2, MAX_AWAITED_HOPS) as u32)
         }
@@ -278,6 +279,10 @@ impl Broadcast {
             2
         };
         let is_refused = log.author.is_none() && !self.authors.may_fetch_stranger(now, doubt);
+        // The overload may have been noticed only after a timer was set.
+        let calm = (log.stuck_since)
+            .filter(|_| self.traffic.is_overloaded(now) && now >= self.relinks_until)
+            .map(|since| since + self.traffic.delay_under_overload());
         let offers = log
             .remotes
             .iter()
@@ -290,7 +295,8 @@ impl Broadcast {
                 true if !is_refused => Mono::ZERO,
                 _ => later(RETRY_TIME),
             };
-            let due = (due + delay.unwrap_or_default()).max(allowed);
+            let calm = calm.filter(|_| !remote.has_more).unwrap_or_default();
+            let due = (due + delay.unwrap_or_default()).max(allowed).max(calm);
             // Among those that are due, prefer one that has all of the gap.
             let rank = (due.max(now), delay, remote.dropped.max(log.have));
             Some((rank, due, *link))
@@ -347,12 +353,14 @@ impl Broadcast {
             received: 0,
             count: None,
         });
-        if gap_end.is_none() && log.path.is_stream && is_trusted && !is_next_batch {
-            let is_source = log.path.source == Some(link);
-            self.replace_source(now, id, Some(link).filter(|_| !is_source));
-            if is_source {
-                self.shun(now, link);
-            }
+        if gap_end.is_some() || !log.path.is_stream || !is_trusted || is_next_batch {
+            return;
+        }
+        if log.path.source != Some(link) {
+            self.replace_source(now, id, Some(link));
+        } else if log.have >= log.path.owed_after && log.path.former.is_none() {
+            log.path.suspect = Some(link);
+            self.replace_source(now, id, None);
         }
     }
 
@@ -421,6 +429,8 @@ impl Broadcast {
                 };
                 match self.outlets.keys().all(is_past) {
                     true => PATIENCE_IF_GONE,
+                    // Nothing waits behind a gap in a latest log.
+                    false if id.is_latest() => PATIENCE_IF_OFFERED,
                     // The median counts a link that has not been measured yet as fast.
                     false => {
                         let links = self.outlets.keys().map(|link| round_trip(neighbors, *link));

@@ -168,10 +168,15 @@ impl Broadcast {
             && message.origin != neighbors.me()
             // Several members may bridge the same message.
             && !(message.kind == Kind::Bridged && self.seen.contains(&message.id));
+        let culprit = (log.path.suspect.take())
+            .filter(|_| way.is_fetched && !is_missed && log.path.is_stream);
         if way.is_fetched {
             log.stuck_since = None;
         } else {
             self.pushed_at = now;
+        }
+        if let Some(culprit) = culprit {
+            self.shun(now, culprit);
         }
         self.store(clocks, id, message, way);
         if way.is_fetched {

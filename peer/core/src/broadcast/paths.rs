@@ -36,6 +36,11 @@ pub(super) struct Path {
     pub(super) source: Option<LinkId>,
     /// The previous source, which goes on sending until we have told the new one.
     pub(super) former: Option<LinkId>,
+    /// The source had the messages up to this number before we chose it.
+    pub(super) owed_after: u64,
+    /// A source that had the next message and did not send it. That is a fault unless the message
+    /// is old or has ended the stream.
+    pub(super) suspect: Option<LinkId>,
     /// The cost of the path by which the newest message came.
     pub(super) cost: u32,
     /// The number of the last message that cost more than the one before it. A neighbour's cost
@@ -129,6 +134,7 @@ impl Broadcast {
         });
         if is_cheaper && path.is_stream && !is_shunned && path.source != Some(link) {
             let old = path.source.replace(link);
+            path.owed_after = log.remotes.get(&link).map_or(0, |remote| remote.have);
             let unused = old.filter(|_| path.former.is_some());
             path.former = path.former.or(old);
             self.mark_stale(now, id, |other| {
@@ -144,6 +150,8 @@ impl Broadcast {
             return;
         };
         (log.path.source, log.path.former) = (new, None);
+        let chosen = new.and_then(|link| log.remotes.get(&link));
+        log.path.owed_after = chosen.map_or(0, |remote| remote.have);
         self.mark_stale(now, id, |_| true);
         for (link, outlet) in self.outlets.iter_mut() {
             if new.is_none_or(|new| new == *link) {

@@ -24,6 +24,10 @@ use crate::time::{Mono, Now};
 const TURN: Duration = Duration::from_millis(100);
 const HURRIED_TURN: Duration = Duration::from_millis(20);
 
+/// With more links than this, most messages come straight from their authors, and the turns are
+/// longer.
+const MANY_LINKS: usize = 12;
+
 /// An author gets our position at once if our last frame to it is this old. It may be about to
 /// leave, and wait for a confirmation.
 const PROMPT_AFTER: Duration = Duration::from_secs(1);
@@ -93,6 +97,7 @@ impl Broadcast {
     ) {
         let turn = match now < self.repairs_until {
             true => HURRIED_TURN,
+            false if self.outlets.len() > MANY_LINKS => TURN * 3,
             false => TURN,
         };
         let Some(log) = self.logs.get_mut(id) else {

@@ -36,7 +36,7 @@ const FULL_LOAD_RATE: f32 = 50.0;
 
 /// The bounds of the time that overload may delay a broadcast.
 const DELAY_UNDER_OVERLOAD: (Duration, Duration) =
-    (Duration::from_secs(2), Duration::from_secs(10));
+    (Duration::from_secs(2), Duration::from_secs(15));
 
 #[derive(Debug, Default)]
 pub(super) struct Traffic {

@@ -328,8 +328,10 @@ fn turns_that_come_ever_later_in_a_large_room_count_as_a_sleep_only_for_the_host
         others.iter().map(rank).collect()
     };
     let before = ranks(&world);
-    // An idle member has a timer every five seconds, so all have been late by the third stall.
-    for seconds in [2, 3, 3, 4, 4, 4, 7, 9] {
+    // Members that have no timer running cannot notice that their turns come late.
+    world.broadcast(host, b"load");
+    world.run(6 * STEP);
+    for seconds in [2, 3, 4, 4, 4, 7, 9] {
         stall(&mut world, &members, seconds * SECOND);
     }
     assert!(world.nodes[host].peer.host() != Some(world.nodes[host].me));
