@@ -444,7 +444,9 @@ impl Broadcast {
                 PATIENCE_IF_GONE
             }
         };
-        Some(since.max(self.relinks_until) + neighbors.median_round_trip() * 4 + patience)
+        // Under overload, the answer may long be waiting to be read.
+        let backlog = PATIENCE_IF_OFFERED * u32::from(self.traffic.is_overloaded(clocks.mono));
+        Some(since.max(self.relinks_until) + neighbors.median_round_trip() * 4 + patience + backlog)
     }
 
     /// The number of a message that we lack and have not reported, if we believe that it exists.

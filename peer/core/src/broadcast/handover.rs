@@ -75,6 +75,8 @@ pub(crate) struct Handover {
     /// When a small message was last vouched for, and when a large one last made progress.
     confirmed: Mono,
     fetched: Mono,
+    /// When we last lost our last link, or got our first.
+    relinked: Mono,
 }
 
 impl Handover {
@@ -98,9 +100,13 @@ impl Handover {
 
     /// When this message, or one before it, last made progress.
     fn last_progress(&self, tracked: &Tracked) -> Mono {
+        // The absent members may be gone for good, so their time runs from when we lost them.
+        if tracked.is_for_absent && !tracked.is_received {
+            return self.relinked.max(self.fetched);
+        }
         tracked.since.max(match tracked.message.is_manifest() {
             true => self.fetched,
-            false if !tracked.is_received && !tracked.is_for_absent => self.confirmed,
+            false if !tracked.is_received => self.confirmed,
             false => Mono::ZERO,
         })
     }
@@ -259,7 +265,7 @@ impl Handover {
 
     /// Restarts every wait, because we have lost our last link or got our first.
     pub(super) const fn on_relink(&mut self, now: Mono) {
-        self.confirmed = now;
+        (self.confirmed, self.relinked) = (now, now);
     }
 
     /// Records that a neighbour fetched a piece of a tracked message, which counts as progress.

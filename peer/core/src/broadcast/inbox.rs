@@ -183,6 +183,17 @@ impl Inbox {
         }
     }
 
+    /// The large messages for which later ones wait.
+    pub(super) fn blockers(&self) -> impl Iterator<Item = &Signed> {
+        let earlier = self
+            .lanes
+            .values()
+            .flat_map(|lane| lane.iter().rev().skip(1));
+        earlier
+            .filter(|held| !held.is_complete())
+            .map(|held| &*held.message)
+    }
+
     /// The first message of the lane that holds the most bytes, if too much waits or `is_leaving`.
     pub(super) fn obstacle(&self, is_leaving: bool) -> Option<(LogId, Arc<Signed>)> {
         let lanes = self

@@ -65,6 +65,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::MessageId;
+use easypeers_proto::PeerId;
 use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{ChunkRequest, Frame};
 
@@ -507,6 +508,16 @@ impl Broadcast {
             if let Some(log) = self.logs.get_or_add(id) {
                 (log.have, log.dropped) = (have, have);
                 log.wanted_from = delivered.continues.then_some(have);
+            }
+        }
+    }
+
+    /// Notes that a member has left the room, so that its messages should not wait long for the
+    /// pieces of an earlier one.
+    pub(crate) fn on_author_gone(&mut self, author: PeerId) {
+        for blocker in self.inbox.blockers() {
+            if blocker.origin == author {
+                self.large.on_author_gone(&blocker.id);
             }
         }
     }

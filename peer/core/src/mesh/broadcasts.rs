@@ -143,6 +143,11 @@ impl Mesh {
             && !self.broadcast.would_relay(now, &self.neighbors, arrival)
     }
 
+    /// Notes that a member has left the room, so that it will send no more pieces.
+    pub(crate) fn on_author_gone(&mut self, author: PeerId) {
+        self.broadcast.on_author_gone(author);
+    }
+
     /// Stops offering a broadcast to neighbours.
     pub fn discard(&mut self, message: &Signed) {
         self.broadcast.discard(message);

@@ -74,6 +74,9 @@ use reader::Reader;
 /// A message is given up after this many timeouts in a row.
 const MAX_TIMEOUTS: u8 = 15;
 
+/// At most this many timeouts are left once the author is gone.
+const TIMEOUTS_WITHOUT_AUTHOR: u8 = 1;
+
 /// How long after a source has said that it lacks a message we turn to the next one. That counts as
 /// a timeout.
 const REFUSAL_DELAY: Duration = Duration::from_millis(300);
@@ -323,6 +326,16 @@ impl LargeMessages {
         {
             held.is_refused = true;
             held.due = held.due.min(now + REFUSAL_DELAY);
+        }
+    }
+
+    /// Shortens the wait for a message whose author has left the room, unless a neighbour has all
+    /// of its pieces.
+    pub(super) fn on_author_gone(&mut self, id: &MessageId) {
+        if let Some(held) = self.held.incomplete.get_mut(id)
+            && !held.readers.values().any(|reader| reader.is_done)
+        {
+            held.timeouts = held.timeouts.max(MAX_TIMEOUTS - TIMEOUTS_WITHOUT_AUTHOR);
         }
     }
 
@@ -613,10 +626,10 @@ impl LargeMessages {
                     && (!is_moving || now >= held.last_progress + BUSY_SOURCE_TIMEOUT));
             if has_timed_out || source.is_none() {
                 held.cancel_requests();
-                // While we are cut off, nobody has failed to send the message.
-                held.timeouts = held
-                    .timeouts
-                    .saturating_add(neighbors.has_mesh_link().into());
+                // While we are cut off, nobody has failed to send the message, unless its author is gone.
+                let is_last = held.timeouts >= MAX_TIMEOUTS - TIMEOUTS_WITHOUT_AUTHOR;
+                let counts = neighbors.has_mesh_link() || is_last;
+                held.timeouts = held.timeouts.saturating_add(counts.into());
                 // Any neighbour may have the message by now, even if it never sent us the manifest.
                 for (link, _) in neighbors.mesh_links() {
                     if !held.sources.contains(&link) {

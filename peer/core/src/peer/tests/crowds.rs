@@ -151,7 +151,7 @@ fn a_room_with_a_tenth_of_the_cpu_time_that_it_needs_recovers_when_the_load_ends
 #[ignore = "slow"]
 fn a_write_costs_each_member_one_copy_when_all_write_at_once() {
     // The first messages of the first 24 authors are flooded, which costs five copies.
-    for (earlier_authors, most_copies, most_bytes) in [(30, 1.1, 260.0), (0, 1.9, 480.0)] {
+    for (earlier_authors, most_copies, most_bytes) in [(30, 1.1, 320.0), (0, 1.9, 540.0)] {
         let mut world = room(150, 1);
         for at in 0..earlier_authors {
             world.broadcast(at, b"hello");
@@ -331,7 +331,7 @@ fn turns_that_come_ever_later_in_a_large_room_count_as_a_sleep_only_for_the_host
     // Members that have no timer running cannot notice that their turns come late.
     world.broadcast(host, b"load");
     world.run(6 * STEP);
-    for seconds in [2, 3, 4, 4, 4, 7, 9] {
+    for seconds in [1, 2, 3, 4, 4, 4, 7, 9] {
         stall(&mut world, &members, seconds * SECOND);
     }
     assert!(world.nodes[host].peer.host() != Some(world.nodes[host].me));

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use easypeers_proto::crypto::envelope::Content;
+
 use crate::peer::world::{SECOND, STEP, Tracker, World};
 use crate::peer::{Answer, Call, Failure, Peer};
 use crate::time::Now;
@@ -133,6 +135,37 @@ fn a_large_message_outlasts_the_neighbour_that_had_it_first() {
     // A member that wakes waits a moment for other missed messages.
     run(&mut world, SECOND / 4);
     assert_eq!((lost, world.heard(0).len()), (vec![0, 0], 1));
+}
+
+#[test]
+fn messages_behind_a_large_one_follow_soon_after_their_author_has_crashed() {
+    for members in [2, 3] {
+        let mut world = room(members, 1);
+        world.broadcast(0, &vec![7; 8_000_000]);
+        world.broadcast(0, b"the next line");
+        run(&mut world, 4 * STEP);
+        world.crash(0);
+        run(&mut world, 20 * SECOND);
+        assert!((1..members).all(|at| world.heard(at).len() == 1));
+    }
+}
+
+#[test]
+fn a_value_for_a_member_that_crashed_long_ago_fails_a_flush_at_once() {
+    let mut world = room(2, 1);
+    world.crash(0);
+    run(&mut world, 40 * SECOND);
+    let data = (Content::Binary, [0].into());
+    world.call(1, |peer, now, call| {
+        peer.broadcast(now, Some(1), data, None, call)
+    });
+    let call = world.call(1, Peer::flush);
+    run(&mut world, SECOND);
+    let answer = world.answer(1, call);
+    assert!(
+        matches!(answer, Some(Err(Failure::NotReceived(_)))),
+        "{answer:?}"
+    );
 }
 
 #[test]
