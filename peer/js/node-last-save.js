@@ -18,6 +18,8 @@ const SIGNALS = /** @type {const} */ (['SIGINT', 'SIGTERM'])
 /** The peers that have unsaved changes. @type {Set<Saver>} */
 const unsaved = new Set()
 let isListening = false
+/** The signals that have just lost a handler. One that was added with `once` is removed before it runs. @type {Set<string>} */
+const justRemoved = new Set()
 
 /**
  * Notes whether a peer has unsaved changes. Signals are handled only while one has.
@@ -39,15 +41,36 @@ export function noteUnsaved (peer, isUnsaved, setImmediate) {
 function listen (isWanted) {
   if (isWanted === isListening) return
   isListening = isWanted
+  process[isWanted ? 'on' : 'off']('removeListener', onRemoved)
   // Ours comes first, so that it still sees a handler that the application has added with `once`.
   for (const signal of SIGNALS) process[isWanted ? 'prependListener' : 'off'](signal, onSignal)
 }
 
+/** @param {any} event */
+function onRemoved (event) {
+  if (!SIGNALS.includes(event)) return
+  justRemoved.add(event)
+  queueMicrotask(() => justRemoved.clear())
+}
+
+/** Listens again once the other handlers of a signal have run. @param {NodeJS.Signals} signal */
+function listenAfterOthers (signal) {
+  // A handler that removes itself may send the signal again to end the process, as signal-exit does. That one must find ours.
+  const listenIfLast = () => { if (process.listenerCount(signal) === 0) listen(unsaved.size > 0) }
+  process.on('removeListener', listenIfLast)
+  queueMicrotask(() => {
+    process.off('removeListener', listenIfLast)
+    listen(unsaved.size > 0)
+  })
+}
+
 /** @param {NodeJS.Signals} signal */
 function onSignal (signal) {
+  // The application's handler has run before ours, as with `prependOnceListener`.
+  if (justRemoved.has(signal) && process.listenerCount(signal) === 1) return
   // Some packages end the process only if theirs is the last handler. And a second Ctrl-C should end it at once.
   listen(false)
-  if (process.listenerCount(signal) > 0) return queueMicrotask(() => listen(unsaved.size > 0))
+  if (process.listenerCount(signal) > 0) return listenAfterOthers(signal)
   saveNow()
   process.kill(process.pid, signal)
 }

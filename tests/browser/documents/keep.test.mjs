@@ -295,7 +295,12 @@ const ENDINGS = [
   ['peer.close(); process.exit(3)', 3],
   ["setTimeout(() => process.kill(process.pid, 'SIGTERM'), 50)", 'SIGTERM'],
   ["await board.loaded; board.set('last', 0); board.set('last', 1); process.kill(process.pid, 'SIGINT')", 'SIGINT'],
-  ["process.once('SIGTERM', () => setTimeout(() => process.exit(4))); process.kill(process.pid, 'SIGTERM')", 4]
+  ["process.once('SIGTERM', () => setTimeout(() => process.exit(4))); process.kill(process.pid, 'SIGTERM')", 4],
+  ["process.prependOnceListener('SIGTERM', () => setTimeout(() => process.exit(4))); process.kill(process.pid, 'SIGTERM')", 4],
+  // The package signal-exit ends the process in this way, if its handler is the only one.
+  [`process.on('SIGTERM', function last () {
+      if (process.listenerCount('SIGTERM') === 1) process.off('SIGTERM', last).kill(process.pid, 'SIGTERM')
+    }).kill(process.pid, 'SIGTERM')`, 'SIGTERM']
 ]
 
 for (const kind of ['with', 'without']) {
