@@ -111,6 +111,9 @@ export class YjsLog {
   /** Stops listening to the document. */
   forget () { this.#doc.off('update', this.#onUpdate) }
 
+  /** Finishes closing with a copy of the document, so that nothing later reaches the store. @param {Y.Doc} copy */
+  useCopy (copy) { this.#doc = copy }
+
   /** Whether loading from the log has changed the document since the last call. */
   takeGain () {
     const hasGained = this.#hasGained

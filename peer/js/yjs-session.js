@@ -179,7 +179,7 @@ export class Session {
       if (!this.#roles.canWrite) throw new Error('a viewer passes no document on')
       this.#initialSync?.met(from)
       if (this.#headStart) await this.#headStart
-      const update = updateFor(doc, vector)
+      const update = updateFor(provider.doc, vector)
       if (canWrite) this.#known.set(from, { vector })
       return update
     }))
@@ -246,15 +246,16 @@ export class Session {
    * could fetch them afterwards. Resolves to true if a member has them, or we have none to send.
    */
   async #handOver () {
-    const { doc } = this.#provider
     if (!this.#roles.canWrite) return true
     const editors = this.#roles.hasKey ? this.#roles.writers().filter(address => this.#editors.has(address)) : [...this.#editors.keys()]
-    if (isEmpty(doc) || (!this.#hasEdits && this.#known.size > 0) || editors.some(address => this.#known.get(address)?.hash === this.#ourHash())) return true
+    if (isEmpty(this.#provider.doc) || (!this.#hasEdits && this.#known.size > 0) || editors.some(address => this.#known.get(address)?.hash === this.#ourHash())) return true
     const candidates = new Set([...editors.filter(address => this.#neighbours.has(address)), ...editors])
     let failure
     for (const [at, to] of [...candidates].slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
       if (at > 0 && !this.#isMember(to)) continue
       try {
+        // The provider of a subdocument may have switched to a copy since the last attempt.
+        const { doc } = this.#provider
         const vector = Y.encodeStateVector(doc)
         const { result } = await this.#edits.send(updateFor(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() })
         if (result !== 'delivered') throw new Error(`the receipt of ${to} is "${result}"`)

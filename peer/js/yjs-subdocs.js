@@ -2,6 +2,7 @@
 //
 // As Yjs intends, a subdocument gets one only when it is *loaded*: it was created here, has `autoLoad`, or the application has called
 // `load()`. Editing it loads it too. A subdocument that the application gives a provider of its own is left to that one.
+import * as Y from 'yjs'
 import { isEmpty } from './yjs-session.js'
 
 /** @typedef {import('yjs').Doc} Doc */
@@ -19,6 +20,33 @@ export function claim (doc) {
   owners.get(doc)?.release(doc)
 }
 
+/** The subdocuments that `separateClientID` has seen. @type {WeakSet<Doc>} */
+const separated = new WeakSet()
+
+/** The guids of all subdocuments that a root document has had, at any depth. @type {WeakMap<Doc, Set<string>>} */
+const usedGuids = new WeakMap()
+
+/** @param {Doc} doc @returns {Doc} */
+function rootOf (doc) {
+  const parent = /** @type {Y.AbstractType<any> | undefined} */ (doc._item?.parent)?.doc
+  return parent ? rootOf(parent) : doc
+}
+
+/**
+ * Yjs gives every subdocument its parent's client id. Unloading, moving or restoring a subdocument creates an empty `Y.Doc` with the same guid,
+ * whose edits would get the ids of earlier edits and corrupt the content. So only the first `Y.Doc` of a guid keeps the parent's id,
+ * which editors need if they use the parent's awareness.
+ * @param {Doc} subdoc
+ */
+function separateClientID (subdoc) {
+  if (separated.has(subdoc)) return
+  separated.add(subdoc)
+  const root = rootOf(subdoc)
+  const guids = usedGuids.get(root) ?? new Set()
+  if (guids.has(subdoc.guid)) subdoc.clientID = new Y.Doc().clientID
+  usedGuids.set(root, guids.add(subdoc.guid))
+}
+
 /** @template {Provider} Child */
 export class Subdocs {
   /** @type {Map<Doc, Child>} */
@@ -31,18 +59,21 @@ export class Subdocs {
   #isDestroyed = false
   #parent
   #create
+  #retry
   #onEdited
   #onReleased
 
   /**
    * @param {Provider} parent
    * @param {(subdoc: Doc) => Child} create
+   * @param {(child: Child) => void} retry connects a provider whose name was in use
    * @param {() => void} onEdited `isSaved` may have become false
    * @param {() => void} onReleased `isSaved` may have become true
    */
-  constructor (parent, create, onEdited, onReleased) {
+  constructor (parent, create, retry, onEdited, onReleased) {
     this.#parent = parent
     this.#create = create
+    this.#retry = retry
     this.#onEdited = onEdited
     this.#onReleased = onReleased
     parent.doc.on('subdocs', this.#onSubdocs)
@@ -61,7 +92,10 @@ export class Subdocs {
 
   /** @param {{ added: Set<Doc>, removed: Set<Doc> }} changes */
   #onSubdocs = ({ added, removed }) => {
-    for (const subdoc of added) subdoc.on('update', this.#onEdit)
+    for (const subdoc of added) {
+      separateClientID(subdoc)
+      subdoc.on('update', this.#onEdit)
+    }
     for (const subdoc of removed) {
       // `subdoc.destroy()` replaces it by an unloaded one with the same guid, and its last edits still count.
       if ([...added].some(({ guid }) => guid === subdoc.guid) && !isEmpty(subdoc)) this.#provide(subdoc)
@@ -90,9 +124,11 @@ export class Subdocs {
     })
   }
 
-  /** Creates the providers that are missing. */
+  /** Creates the providers that are missing, and connects those whose name has become free. */
   update () {
-    if (!this.#isDestroyed) for (const subdoc of this.#parent.doc.subdocs) this.#provide(subdoc)
+    if (this.#isDestroyed) return
+    for (const provider of this.providers) this.#retry(provider)
+    for (const subdoc of this.#parent.doc.subdocs) this.#provide(subdoc)
   }
 
   /** @param {Doc} subdoc */

@@ -93,7 +93,7 @@ export class EasypeersProvider {
   readonly saved: boolean
 
   /**
-   * Deletes the document and its subdocuments from the tracker's store for good. Members that have it open and later visitors get the error `deleted`, and their
+   * Deletes the document, but not its subdocuments, from the tracker's store for good. Members that have it open and later visitors get the error `deleted`, and their
    * providers disconnect. The name cannot be kept again in this topic. Copies on devices and in backups remain.
    * @throws Rejects with `invalid_argument` without `keep`, `read_only` with a view key, `deleted` if it was erased before,
    * `closed` while disconnected, and `unreachable` if the tracker does not answer. A failed call is not tried again.

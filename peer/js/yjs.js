@@ -12,9 +12,11 @@
 // all local edits. yjs.d.ts documents the public API.
 import Easypeers from 'easypeers'
 import { Awareness } from 'y-protocols/awareness'
-import { snapshot } from 'yjs'
+import { applyUpdate, snapshot } from 'yjs'
 import { HEALTH, createHealth } from './health.js'
+import { copyOf, updateFor } from './yjs-deleted.js'
 import { YjsLog } from './yjs-log.js'
+import { applying } from './yjs-merge.js'
 import { Session, isEmpty } from './yjs-session.js'
 import { Subdocs, claim } from './yjs-subdocs.js'
 
@@ -38,6 +40,13 @@ const lastAwareness = new WeakMap()
  * @type {WeakMap<import('yjs').Doc, string | null | undefined>}
  */
 const withRefusedEdits = new WeakMap()
+
+/**
+ * For each peer, the last provider that has connected under each name. It stays listed until it has closed, and that of a subdocument until
+ * its edits are safe.
+ * @type {WeakMap<Easypeers, Map<string, EasypeersProvider>>}
+ */
+const lastProviders = new WeakMap()
 
 const ignore = () => {}
 
@@ -158,6 +167,8 @@ export class EasypeersProvider {
   #subdocs
   /** For a subdocument, the provider that has created this one. @type {EasypeersProvider | undefined} */
   #parent
+  /** Set while a subdocument cannot connect because its name is in use. @type {{ isReported: boolean } | undefined} */
+  #conflict
   /** Whether a request to the store has failed since `connect`. */
   #hasStoreFailed = false
   #wasCurrent = false
@@ -189,7 +200,8 @@ export class EasypeersProvider {
     this.doc = doc
     this.awareness = awareness ?? new Awareness(doc)
     continueClock(doc, this.awareness)
-    this.#subdocs = new Subdocs(this, subdoc => this.#createChild(subdoc), () => this.#health.progress(false), () => this.#onSubdocSaved())
+    this.#subdocs = new Subdocs(this, subdoc => this.#createChild(subdoc), child => child.#conflict && this.#connectChild(child),
+      () => this.#health.progress(false), () => this.#onSubdocSaved())
     this.destroy = this.destroy.bind(this)
     doc.on('destroy', this.destroy)
     doc.on('update', this.#onUpdate)
@@ -235,22 +247,21 @@ export class EasypeersProvider {
     this.#loaded = undefined
   }
 
-  get saved () { return !this.#hasStrayEdits && (this.#kept?.isSaved ?? false) && this.#subdocs.isSaved }
+  get saved () {
+    // A subdocument that is erased or has never connected has nothing to save until it is edited.
+    const isIdle = !!this.#parent && !this.#hasOfflineEdits && (this.#kept?.isDeleted ?? !this.#session)
+    return !this.#hasStrayEdits && (isIdle || !!this.#kept?.isSaved) && this.#subdocs.isSaved
+  }
 
   async erase () {
-    const { kept } = this.#stored('erase')
-    // Subdocuments go first, because nobody could find them afterwards. One that was just opened may have some of its own.
-    if (this.#parent) await kept.loaded()
-    for (const subdoc of this.doc.subdocs) subdoc.load()
-    this.#subdocs.update()
-    for (const child of this.#subdocs.providers) await child.erase().catch(error => { if (error.code !== 'deleted') throw error })
-    await kept.erase()
+    // Subdocuments stay, because a copy of this document has the same ones.
+    await this.#stored('erase').kept.erase()
   }
 
   async compact () {
     const { log } = this.#stored('compact')
     this.#subdocs.update()
-    await Promise.all([log, ...this.#subdocs.providers].map(one => one.compact()))
+    await Promise.all([log, ...this.#subdocs.providers.filter(child => child.connected)].map(one => one.compact()))
   }
 
   /**
@@ -260,6 +271,8 @@ export class EasypeersProvider {
   #createChild (subdoc) {
     const child = new EasypeersProvider(this.#source, subdoc, { channel: subdoc.guid, keep: this.#keep, connect: false })
     child.#parent = this
+    child.#closed = Promise.resolve(true)
+    child.#hasOfflineEdits = !isEmpty(subdoc)
     child.on('saved', () => this.#onSubdocSaved())
     this.#connectChild(child)
     return child
@@ -267,17 +280,38 @@ export class EasypeersProvider {
 
   /** @param {EasypeersProvider} child */
   #connectChild (child) {
-    if (!this.peer || child.connected) return
+    if (!this.peer || child.connected || child.#kept?.isDeleted) return
     const documents = documentsOf(this.peer)
     child.#source = this.peer
     try {
       // Any writer can choose a guid, and must not replace a handler of the application with it.
-      if (documents.hasHandler(child.#channel)) throw invalid('another document or a request handler has that name')
-      child.connect()
+      child.#conflict = documents.hasHandler(child.#channel) ? child.#conflict ?? { isReported: false } : undefined
+      if (!child.#conflict) return child.connect()
+      // The application may have opened the subdocument in a Y.Doc of its own. That is no fault unless it also edits this one.
+      const holder = lastProviders.get(this.peer)?.get(child.#channel)
+      if (child.#conflict.isReported || (holder && !holder.#parent && !child.#hasOfflineEdits)) return
+      child.#conflict.isReported = true
+      throw invalid('another document or a request handler has that name')
     } catch (/** @type {any} */ cause) {
       const error = failure(cause.code, `the subdocument "${child.#channel}" is neither sent nor saved: ${cause.message}`)
       if (!this.#emit('error', error)) documents.warnOnce(error.message)
     }
+  }
+
+  /**
+   * Takes over from the provider of another `Y.Doc` for the same subdocument, whose last edits may have reached neither the store nor a member.
+   * A provider of the application replaces an automatic one.
+   * @param {Easypeers} peer
+   */
+  #takeOver (peer) {
+    const last = lastProviders.get(peer)?.get(this.#channel)
+    if (!last || last.doc === this.doc || !(last.#parent ?? this.#parent)) return
+    if (last.connected) {
+      last.disconnect()
+      last.#conflict = { isReported: false }
+    }
+    if (last.#hasStrayEdits || last.#kept?.isDeleted || !peer.canWrite) return
+    applying(this.doc, this, error => this.#onThrown(error), () => applyUpdate(this.doc, updateFor(last.doc), this))
   }
 
   #onSubdocSaved () {
@@ -299,6 +333,7 @@ export class EasypeersProvider {
     const peer = typeof this.#source === 'string' ? new Easypeers(this.#source, this.#options) : this.#source
     const documents = documentsOf(peer)
     if (withRefusedEdits.get(this.doc) === peer.viewKey && peer.self.user && peer.canWrite) return this.#refuseToConnect(documents)
+    this.#takeOver(peer)
     const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect(), look: () => this.#session?.look() })
     const onError = (/** @type {Error & { code?: string }} */ error, isLoss = true) => {
       if (REFUSAL_CODES.includes(error.code ?? '')) this.#refusal = error
@@ -327,6 +362,7 @@ export class EasypeersProvider {
       throw error
     }
     this.peer = peer
+    lastProviders.set(peer, (lastProviders.get(peer) ?? new Map()).set(this.#channel, this))
     peer.on('state', this.#onPeerState)
     this.#release = release
     this.#hasOfflineEdits = false
@@ -440,7 +476,11 @@ export class EasypeersProvider {
     const subdocs = this.#subdocs.disconnect()
     if (!this.#session) return Promise.all([this.#closed, subdocs]).then(results => results.every(Boolean) && !this.#hasOfflineEdits)
     const handedOver = Promise.all([this.#session.close(peer === this.#source, !this.#kept?.isDeleted), this.#stopKeeping(), subdocs])
-      .then(([isWithMember, isSaved, areSubdocsSafe]) => !this.#hasStrayEdits && areSubdocsSafe && (isSaved ?? isWithMember))
+      .then(([isWithMember, isSaved, areSubdocsSafe]) => !this.#hasStrayEdits && areSubdocsSafe && ((isSaved ?? isWithMember) || (!!this.#parent && !!this.#kept?.isDeleted)))
+    const names = peer && lastProviders.get(peer)
+    handedOver.then(isSafe => {
+      if (names?.get(this.#channel) === this && !this.connected && (isSafe || !this.#parent)) names.delete(this.#channel)
+    }, ignore)
     this.#release(handedOver)
     peer?.off('state', this.#onPeerState)
     this.#session = this.peer = null
@@ -458,6 +498,11 @@ export class EasypeersProvider {
     this.#log?.forget()
     this.doc.off('update', this.#onUpdate)
     this.doc.off('afterAllTransactions', this.#afterTransactions)
+    // Closing takes a while, and meanwhile the subdocument may get content that is meant for another room.
+    if (this.#parent) {
+      this.doc = copyOf(this.doc)
+      this.#log?.useCopy(this.doc)
+    }
     this.#refusal = failure('closed', 'the provider is destroyed')
     this.#settleLoaded()
     if (this.#ownsAwareness) this.awareness.destroy()
@@ -511,7 +556,10 @@ export class EasypeersProvider {
   /** @param {Error & { code?: string }} error */
   #onChildError (error) {
     // Applications take this code to mean that the whole document is gone. If it is, the parent reports that itself.
-    if (error.code === 'deleted') return true
+    if (error.code === 'deleted') {
+      this.#onSubdocSaved()
+      return true
+    }
     this.#health.set(error)
     return this.#emit('error', error)
   }

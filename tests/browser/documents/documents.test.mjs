@@ -230,6 +230,14 @@ describe('the store', () => {
     assert.deepEqual((await stored()).match(/Public|Remark/g), ['Public'])
   })
 
+  test('the history stays while every writer has gc: false, whatever viewers have', { timeout }, async () => {
+    const { topic, key, writer, viewing, stored } = await withDeletedRemark(new Y.Doc({ gc: false }))
+    await writer.destroy()
+    await (await loaded(offstage(topic, store.ws, viewing))).destroy()
+    await (await loaded(offstage(topic, store.ws, { key }, new Y.Doc({ gc: false })))).destroy()
+    assert.match(await stored(), /Remark/)
+  })
+
   test('what an undo manager retains does not fill the document', { timeout }, async () => {
     const server = await own(startStore('--store-max-document', '64KiB'))
     const author = await loaded(open(join(hex20(), { trackers: server.ws })))
@@ -324,15 +332,102 @@ describe('subdocuments', () => {
     assert.deepEqual([author.saved, await author.destroy()], [false, false])
   })
 
-  test('they are erased with their parent, also those that are not loaded', { timeout }, async () => {
+  const reopenings = {
+    unloaded: (_author, doc) => doc.destroy(),
+    moved: (author, { guid }) => pages(author).set('first', new Y.Doc({ guid })),
+    'removed and restored': author => {
+      const history = new Y.UndoManager(pages(author))
+      pages(author).delete('first')
+      history.undo()
+    }
+  }
+  for (const [how, reopen] of Object.entries(reopenings)) {
+    test(`one that is ${how} with unsaved edits keeps those and later ones`, { timeout }, async () => {
+      for (const waits of [true, false]) {
+        const topic = hex20()
+        const author = await loaded(open(join(topic)))
+        const page = addPage(author, '')
+        await page.doc.whenLoaded
+        type(page, 'first')
+        reopen(author, page.doc)
+        const again = waits ? await loadPage(author) : { doc: pages(author).get('first') }
+        if (waits) assert.equal(String(text(again)), 'first')
+        type(again, 'SECOND EDIT')
+        assert.deepEqual([await author.destroy(), author.codes], [true, []])
+        assert.match(String(text(await loadPage(offstage(topic, store.ws)))), /^(firstSECOND EDIT|SECOND EDITfirst)$/)
+      }
+    })
+  }
+
+  test('one that is added in its new place before it leaves the old one connects then', { timeout }, async () => {
+    const author = await loaded(open(join(hex20())))
+    const { doc } = addPage(author, 'moved')
+    await doc.whenLoaded
+    const page = { doc: pages(author).set('second', new Y.Doc({ guid: doc.guid })) }
+    await fails(author, 'invalid_argument')
+    pages(author).delete('first')
+    await Promise.all([has(page, 'moved'), saved(author)])
+  })
+
+  test('what one gets after a provider in another room has taken over stays out of this room', { timeout }, async () => {
     const topic = hex20()
     const author = await loaded(open(join(topic)))
-    const inner = addPage(addPage(author, 'outer'), 'inner')
+    const outer = addPage(author, 'public')
+    const inner = addPage(outer, 'public')
+    // The automatic providers start, but have not read the store yet.
+    for (let turn = 0; turn < 5; turn++) await undefined
+    const secret = open(join(hex20()), { keep: true }, outer.doc)
+    for (const page of [outer, inner]) type(page, ' secret')
+    assert.deepEqual(await Promise.all([secret.destroy(), author.destroy()]), [true, true])
+    const found = await loadPage(offstage(topic, store.ws))
+    assert.deepEqual([found, await loadPage(found)].map(text).map(String), ['public', 'public'])
+  })
+
+  test('a provider for another Y.Doc with its guid replaces the automatic one', { timeout }, async () => {
+    for (const waits of [true, false]) {
+      const topic = hex20()
+      const author = await loaded(open(join(topic)))
+      const page = addPage(author, '')
+      const { guid } = page.doc
+      if (waits) await page.doc.whenLoaded
+      const twin = await loaded(open(author.peer, { channel: guid, keep: true }, new Y.Doc({ guid })))
+      type(twin, 'twin')
+      await Promise.all([saved(twin), saved(author)])
+      assert.deepEqual(author.codes, [])
+      type(page, 'page')
+      await fails(author, 'invalid_argument')
+      assert.equal(author.saved, false)
+      assert.deepEqual([await twin.destroy(), await author.destroy()], [true, true])
+      assert.match(String(text(await loadPage(offstage(topic, store.ws)))), /^(twinpage|pagetwin)$/)
+    }
+  })
+
+  test('erasing a copy of their parent leaves them alone', { timeout }, async () => {
+    const topic = hex20()
+    const author = await loaded(open(join(topic)))
+    addPage(author, 'chapter')
     assert.equal(await author.destroy(), true)
-    const eraser = await loaded(offstage(topic, store.ws))
-    await eraser.erase()
-    assert.deepEqual(eraser.codes, ['deleted'])
-    await assert.rejects(open(join(topic), { channel: inner.doc.guid, keep: true }).loaded, { code: 'deleted' })
+    const copy = open(join(topic), { channel: 'version 1', keep: true })
+    Y.applyUpdate(copy.doc, Y.encodeStateAsUpdate(author.doc))
+    await (await loaded(copy)).erase()
+    await has(await loadPage(offstage(topic, store.ws)), 'chapter')
+  })
+
+  test('an erased one leaves its parent saved, unless it is edited', { timeout }, async () => {
+    const topic = hex20()
+    const author = await loaded(open(join(topic)))
+    const { doc } = addPage(author, 'gone')
+    await (await loaded(open(author.peer, { channel: doc.guid, keep: true }, doc))).erase()
+    assert.equal(await author.destroy(), true)
+    const reader = await loaded(offstage(topic, store.ws))
+    const page = { doc: pages(reader).get('first') }
+    page.doc.load()
+    await saved(reader)
+    await reader.compact()
+    assert.deepEqual([await reader.disconnect(), reader.codes], [true, []])
+    reader.connect()
+    type(page, 'lost')
+    assert.deepEqual([reader.saved, await reader.destroy()], [false, false])
   })
 })
 
