@@ -299,7 +299,7 @@ export interface SharedState<T = Record<string, any>> {
   get<Key extends keyof T & string> (key: Key): T[Key] | undefined
   /**
    * Writes a value. This peer sees it at once, and the other members soon after. The last write wins, so use `update` if the value depends on the
-   * previous one. If `get` has found no value for the key and the state has not loaded yet, the value is a default, which gives way to the room's.
+   * previous one. Before the state has loaded, a `set` directly after a `get` that found no value is a default, which gives way to the room's.
    * @param key The map key, of at most 255 bytes.
    * @param value Any JSON value.
    * @throws `bad_value`, `too_long`, `read_only`, `removed` or `closed`. Nothing is changed then.

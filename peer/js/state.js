@@ -15,9 +15,6 @@ import { warnOnce } from './warnings.js'
 /** @typedef {import('./batch.js').Peer} Peer */
 /** @typedef {[key: string, json: string | null, from: string]} Change */
 
-/** How many missing keys a state remembers while it loads. It has no more keys than this. */
-const MAX_MISSED_KEYS = 10_000
-
 /** @param {string | null} json */
 const parsed = json => json === null ? undefined : JSON.parse(json)
 
@@ -41,7 +38,11 @@ export function openState (name, peer, onOpen) {
    */
   let wasReadAsStale = false
   let hasWritten = false
-  /** The keys for which `get` has found no value while the state was loading. A `set` of such a key is a default. @type {Set<string>} */
+  /**
+   * The keys for which `get` has just found no value while the state was loading. A `set` of such a key is a default. A key stays only until it is
+   * written or the calling code returns, because a `get` that renders an empty field must not turn the user's input into a default.
+   * @type {Set<string>}
+   */
   const missed = new Set()
   /** @type {Promise<void> | undefined} */
   let loaded
@@ -97,6 +98,7 @@ export function openState (name, peer, onOpen) {
    */
   function write (key, json) {
     refuseNesting()
+    missed.delete(key)
     if (!call('write', text('a key', key), 0, json)) throw failure('closed', 'the peer is closed')
     onWritten()
     emitChanges()
@@ -106,6 +108,7 @@ export function openState (name, peer, onOpen) {
   function update (key, change) {
     callable('the second argument of update', change)
     const value = updates.add(text('a key', key), change)
+    missed.delete(key)
     emitChanges()
     return value
   }
@@ -122,17 +125,19 @@ export function openState (name, peer, onOpen) {
   /** @param {string} key */
   function get (key) {
     const value = peek(key)
-    if (value === undefined && missed.size < MAX_MISSED_KEYS && isLoading()) missed.add(key)
+    if (value !== undefined) missed.delete(key)
+    else if (isLoading()) {
+      if (missed.size === 0) queueMicrotask(() => missed.clear())
+      missed.add(key)
+    }
     return value
   }
 
   /** @param {string} key @param {unknown} value */
   function set (key, value) {
     const json = jsonOf('the value', value)
-    if (!missed.has(key) || !isLoading()) return write(key, json)
-    // A default replaces only the value that its author has seen.
-    const seen = JSON.stringify(peek(key))
-    update(key, now => JSON.stringify(now) === seen ? JSON.parse(json) : now)
+    if (missed.has(key)) update(key, (now = JSON.parse(json)) => now)
+    else write(key, json)
   }
 
   const state = {

@@ -183,6 +183,26 @@ test('a set after a get that found nothing before the load is a default, and any
   await until('a set after the load wins', () => room.get('notes').length === 0)
 })
 
+test('only the set that directly follows a get is a default', { timeout }, async () => {
+  const topic = hex20()
+  const room = join(topic).state('board')
+  await room.loaded
+  const keys = ['shown', 'twice', 'deleted', 'updated']
+  for (const key of keys) room.set(key, 'old')
+  await new Promise(resolve => setTimeout(resolve, 10))
+  const board = join(topic).state('board')
+  assert.equal(board.get('shown'), undefined)
+  await Promise.resolve()
+  for (const key of keys.slice(1)) assert.equal(board.get(key), undefined)
+  board.set('twice', 'default')
+  board.delete('deleted')
+  board.update('updated', now => now ?? 'default')
+  for (const key of keys) board.set(key, 'typed')
+  assert.equal(board.current, false)
+  await board.loaded
+  await until('both have what was typed', () => keys.every(key => room.get(key) === 'typed' && board.get(key) === 'typed'))
+})
+
 test('a host that wakes does not run a request from before its sleep, and hears that it has lost the role', { timeout }, async () => {
   const topic = hex20()
   const host = fork(path.join(folder, 'host.mjs'), [topic, store.ws])

@@ -122,7 +122,9 @@ impl SharedState {
     /// [`AppError::BadValue`] if it is not a `T`.
     pub fn get<T: Payload>(&self, key: &str) -> Result<Option<T>, AppError> {
         let text = self.peer.states().lock().tables.get(&self.name, key);
-        if text.is_none() && self.is_loading() {
+        if text.is_some() {
+            self.take_missed(key);
+        } else if self.is_loading() {
             let mut missed = lock(&self.peer.states().missed);
             let place = (self.name.to_string(), key.to_owned());
             if let Err(at) = missed.binary_search(&place)
@@ -138,9 +140,9 @@ impl SharedState {
     /// Sets a key. If several writes to one key are waiting to be sent, only the newest goes out.
     /// [`Easypeers::flush`] waits until the writes have been delivered.
     ///
-    /// If [`get`](Self::get) has found no value for the key, and the state is not
-    /// [loaded](Self::loaded) yet, the value is a default. It does not replace one that the room
-    /// turns out to have.
+    /// Before the state is [loaded](Self::loaded), the first write after a [`get`](Self::get) that
+    /// found no value for the key is a default. It does not replace a value that the room turns
+    /// out to have. A later `set` does.
     ///
     /// # Errors
     /// [`AppError::BadValue`] for bytes and for the key `__proto__`, [`AppError::TooLong`] for a
@@ -148,7 +150,7 @@ impl SharedState {
     /// [`AppError::Removed`], and if the peer is closed. Then nothing has changed.
     pub fn set<T: Payload>(&self, key: &str, value: &T) -> Result<(), AppError> {
         let json = json_of(value)?;
-        if self.is_loading() && self.was_missed(key) {
+        if self.take_missed(key) && self.is_loading() {
             return self.set_default(key, json);
         }
         self.overwrite(key, &json)
@@ -159,11 +161,11 @@ impl SharedState {
         self.write(key, checked_json(json)?)
     }
 
-    fn was_missed(&self, key: &str) -> bool {
-        let place = (self.name.to_string(), key.to_owned());
-        lock(&self.peer.states().missed)
-            .binary_search(&place)
-            .is_ok()
+    /// Forgets that `get` has found no value for this key, and returns whether it had.
+    fn take_missed(&self, key: &str) -> bool {
+        let mut missed = lock(&self.peer.states().missed);
+        let found = missed.binary_search_by(|(n, k)| (&**n, &**k).cmp(&(&*self.name, key)));
+        found.map(|at| missed.remove(at)).is_ok()
     }
 
     fn is_loading(&self) -> bool {
@@ -176,6 +178,7 @@ impl SharedState {
     /// # Errors
     /// The errors of [`set`](Self::set).
     pub fn delete(&self, key: &str) -> Result<(), AppError> {
+        self.take_missed(key);
         self.write(key, "")
     }
 

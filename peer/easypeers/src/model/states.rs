@@ -43,7 +43,7 @@ pub(crate) struct States {
     /// must not be locked during that time, and only one update can be in progress.
     pub(crate) updates: Mutex<UpdateFunctions>,
     /// The names and keys for which `SharedState::get` has found no value while their state was
-    /// loading, in sorted order. A `set` of such a key is a default.
+    /// loading, in sorted order. The next write of such a key is a default if it is a `set`.
     pub(crate) missed: Mutex<Vec<(String, String)>>,
     pub(crate) spawner: Spawner,
     random: Mutex<Random>,

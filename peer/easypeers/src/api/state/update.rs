@@ -56,18 +56,10 @@ impl SharedState {
         })
     }
 
-    /// Writes a value that replaces only the one which this peer sees now.
+    /// Writes a value that gives way to any other.
     pub(super) fn set_default(&self, key: &str, json: Arc<str>) -> Result<(), AppError> {
-        let seen = self.peer.states().lock().tables.get(&self.name, key);
         self.update_json(key, move |old| {
-            Ok((
-                if old == seen {
-                    Some(Arc::clone(&json))
-                } else {
-                    old
-                },
-                (),
-            ))
+            Ok((old.or_else(|| Some(Arc::clone(&json))), ()))
         })
     }
 
@@ -78,6 +70,7 @@ impl SharedState {
         change: impl Fn(Json) -> Result<(Json, T), AppError> + Send + 'static,
     ) -> Result<T, AppError> {
         self.check_key(key)?;
+        self.take_missed(key);
         let (states, author) = (self.peer.states(), self.peer.address());
         let mut turn = Turn::wait(states);
         let mut run = Run::begin(states, &turn.0, &self.name, key)?;

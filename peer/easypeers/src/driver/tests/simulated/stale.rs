@@ -189,6 +189,26 @@ async fn a_state_that_the_store_refuses_is_not_current() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_the_first_write_after_a_get_is_a_default() {
+    let first_writes: [fn(&SharedState); 3] = [
+        |game| game.set("number", &1).unwrap(),
+        |game| game.delete("number").unwrap(),
+        |game| assert_eq!(game.update("number", |old| old.unwrap_or(1)), Ok(1)),
+    ];
+    for first_write in first_writes {
+        let tracker = tracker_with_100().await;
+        sleep(seconds(1)).await;
+        let player = Player::join(&tracker, Udp::Works, true).await;
+        assert_eq!(player.game.get::<u64>("number"), Ok(None));
+        first_write(&player.game);
+        player.game.set("number", &2).unwrap();
+        player.game.loaded().await.unwrap();
+        sleep(seconds(5)).await;
+        assert_eq!(player.number(), 2);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_default_from_before_the_load_replaces_nothing() {
     for keeps in [false, true] {
         let tracker = tracker_with_100().await;
@@ -200,7 +220,6 @@ async fn a_default_from_before_the_load_replaces_nothing() {
         let player = Player::join(&tracker, Udp::Works, keeps).await;
         for key in ["number", "new"] {
             assert_eq!(player.game.get::<u64>(key), Ok(None));
-            player.game.set(key, &1).unwrap();
             player.game.set(key, &2).unwrap();
         }
         player.game.loaded().await.unwrap();
