@@ -15,7 +15,7 @@ use std::time::Duration;
 use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Position, Positions, Want, Way};
 
-use super::log::{Fetch, Log};
+use super::log::{Fetch, Log, Remote};
 use super::logs::KEPT_FOR;
 use super::{Broadcast, Output, class, send};
 use crate::count::add;
@@ -427,10 +427,14 @@ impl Broadcast {
                         .get(link)
                         .is_some_and(|remote| remote.have > log.have)
                 };
+                let is_slower = |remote: &Remote| (1..log.have).contains(&remote.have);
                 match self.outlets.keys().all(is_past) {
                     true => PATIENCE_IF_GONE,
-                    // Nothing waits behind a gap in a latest log.
-                    false if id.is_latest() => PATIENCE_IF_OFFERED,
+                    // Nothing waits behind a gap in a latest log, and a neighbour that is still
+                    // catching up with us has not begun to seek.
+                    false if id.is_latest() || log.remotes.values().any(is_slower) => {
+                        PATIENCE_IF_OFFERED
+                    }
                     // The median counts a link that has not been measured yet as fast.
                     false => {
                         let links = self.outlets.keys().map(|link| round_trip(neighbors, *link));
