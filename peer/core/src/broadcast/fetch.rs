@@ -428,13 +428,13 @@ impl Broadcast {
                         .is_some_and(|remote| remote.have > log.have)
                 };
                 let is_slower = |remote: &Remote| (1..log.have).contains(&remote.have);
+                // Unless a neighbour has got past it, the message may just be slow in coming.
+                let is_under_way = !self.outlets.keys().any(is_past)
+                    && (self.traffic.is_busy(clocks.mono) || log.remotes.values().any(is_slower));
                 match self.outlets.keys().all(is_past) {
                     true => PATIENCE_IF_GONE,
-                    // Nothing waits behind a gap in a latest log, and a neighbour that is still
-                    // catching up with us has not begun to seek.
-                    false if id.is_latest() || log.remotes.values().any(is_slower) => {
-                        PATIENCE_IF_OFFERED
-                    }
+                    // Nothing waits behind a gap in a latest log.
+                    false if id.is_latest() || is_under_way => PATIENCE_IF_OFFERED,
                     // The median counts a link that has not been measured yet as fast.
                     false => {
                         let links = self.outlets.keys().map(|link| round_trip(neighbors, *link));

@@ -265,7 +265,7 @@ impl Handover {
 
     /// Restarts every wait, because we have lost our last link or got our first.
     pub(super) const fn on_relink(&mut self, now: Mono) {
-        (self.confirmed, self.relinked) = (now, now);
+        (self.confirmed, self.fetched, self.relinked) = (now, now, now);
     }
 
     /// Records that a neighbour fetched a piece of a tracked message, which counts as progress.

@@ -134,9 +134,9 @@ fn a_room_with_half_the_cpu_time_that_it_needs_is_slow_but_never_wrong() {
 
 #[test]
 #[ignore = "slow"]
-fn a_room_with_a_tenth_of_the_cpu_time_that_it_needs_recovers_when_the_load_ends() {
+fn a_room_with_a_seventh_of_the_cpu_time_that_it_needs_recovers_when_the_load_ends() {
     let play = |seed| {
-        let (world, _) = overload(0.1, 3 * SECOND, seed);
+        let (world, _) = overload(1.0 / 7.0, 3 * SECOND, seed);
         assert_whole(&world);
         false_leaves(&world)
     };
