@@ -55,8 +55,8 @@ const OWN_FLOOD_RATE: Rate = Rate::new(
 /// When a frame makes us send data, this many bytes of it cost one point.
 const BYTES_PER_POINT: f32 = 1024.0;
 
-/// The points for each position. At 5,000 messages a second, a neighbour spends at most 100 points a
-/// second.
+/// The points for each position. At 5,000 messages a second, a neighbour spends at most 100 points
+/// a second.
 const POINTS_PER_POSITION: f32 = 0.02;
 
 /// A neighbour cannot know how large the messages are that it asks for. So they leave it this many

@@ -131,7 +131,8 @@ pub struct Draft<'a> {
     pub content: Content,
     /// When the author started, in milliseconds since 1970 (Unix time).
     pub epoch: u64,
-    /// The number of this message in its [log](super::place), or else among the other messages that the author has sent since `epoch`.
+    /// The number of this message in its [log](super::place), or else among the other messages that
+    /// the author has sent since `epoch`.
     pub sequence: u64,
     /// When the message was sent, in milliseconds since 1970. Not before the epoch.
     pub time_ms: u64,

@@ -79,8 +79,8 @@ impl Place {
     }
 }
 
-/// A logical clock follows another one only this far beyond its own wall clock. Honest clocks differ
-/// by less, because members refuse each other's messages otherwise.
+/// A logical clock follows another one only this far beyond its own wall clock. Honest clocks
+/// differ by less, because members refuse each other's messages otherwise.
 const MAX_AHEAD_MS: u64 = 600_000;
 
 /// Chooses the numbers and places of one author's broadcasts.

@@ -46,8 +46,8 @@ const MAX_ANSWER_TIME: Duration = Duration::from_secs(10);
 /// The wait before we ask a neighbour again doubles with each failure, up to this many times.
 const MAX_DOUBLINGS: u8 = 6;
 
-/// How long we prefer other neighbours to one that has failed to send what it had. The time is longer
-/// if it has failed before.
+/// How long we prefer other neighbours to one that has failed to send what it had. The time is
+/// longer if it has failed before.
 const SHUN_TIME: Duration = Duration::from_secs(10);
 const REPEATED_SHUN_TIME: Duration = Duration::from_secs(60);
 

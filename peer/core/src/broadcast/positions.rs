@@ -130,7 +130,8 @@ impl Broadcast {
         }
     }
 
-    /// Confirms a message to its author, who is on this link, unless we have just told it something.
+    /// Confirms a message to its author, who is on this link, unless we have just told it
+    /// something.
     pub(super) fn confirm_promptly(&mut self, now: Mono, link: LinkId) {
         if let Some(outlet) = self.outlets.get_mut(&link)
             && outlet.told_at.is_none_or(|at| now >= at + PROMPT_AFTER)

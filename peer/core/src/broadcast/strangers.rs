@@ -6,8 +6,9 @@
 //! and lock honest strangers out. Most of the allowance is therefore reserved for strangers that
 //! are *backed* in one of two ways:
 //!
-//! - Two neighbours push the same message, or most have a position in its log. An honest message comes along several links,
-//!   whereas an attacker would need two links to us, and two to each member further on.
+//! - Two neighbours push the same message, or most have a position in its log. An honest message
+//!   comes along several links, whereas an attacker would need two links to us, and two to each
+//!   member further on.
 //! - The hop count says that the author is near the neighbour, and the neighbour has not claimed
 //!   that of implausibly many authors. This carries a message through its first hops, after which
 //!   most members get it from two neighbours.

@@ -128,7 +128,8 @@ impl Member {
         }
     }
 
-    /// The neighbour on this link sends its positions in the logs of these messages, and answers each WANT. Other neighbours stay silent. Returns the member's outputs of this much time.
+    /// The neighbour on this link sends its positions in the logs of these messages, and answers
+    /// each WANT. Other neighbours stay silent. Returns the member's outputs of this much time.
     fn catch_up(&mut self, link: LinkId, messages: &[Arc<Signed>], time: Duration) -> Vec<Output> {
         let tops: BTreeMap<_, _> = (messages.iter())
             .map(|message| (message.log.unwrap(), message.sequence))
@@ -543,7 +544,8 @@ fn an_answer_is_limited_and_its_price_is_known_beforehand() {
     assert_eq!(member.kept(&said[0]), Vec::from_iter(1..=256));
 }
 
-/// A member accepts twice what an author may send while its messages are kept. Fetching is faster than the author's rate, so the author gets no penalty for that.
+/// A member accepts twice what an author may send while its messages are kept. Fetching is faster
+/// than the author's rate, so the author gets no penalty for that.
 #[test]
 fn what_is_fetched_of_an_author_is_limited_but_is_not_its_fault() {
     let mut member = Member::new(1, 8);

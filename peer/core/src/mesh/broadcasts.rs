@@ -72,7 +72,8 @@ impl Mesh {
         self.broadcast.is_witnessed_since(time_ms)
     }
 
-    /// Sets whether a member that is away may return for the broadcasts that we send without a link.
+    /// Sets whether a member that is away may return for the broadcasts that we send without a
+    /// link.
     pub(crate) const fn set_expects_return(&mut self, expects_return: bool) {
         self.broadcast.expects_return = expects_return;
     }

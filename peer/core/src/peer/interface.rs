@@ -205,7 +205,8 @@ pub struct Origin {
     /// Which user wrote the message, since several users can have one address in turn.
     pub(super) user: Option<UserMark>,
     pub is_direct: bool,
-    /// The direct message is out of order, because a later one of its sender was delivered before it.
+    /// The direct message is out of order, because a later one of its sender was delivered before
+    /// it.
     pub is_late: bool,
 }
 

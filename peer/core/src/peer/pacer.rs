@@ -2,8 +2,8 @@
 //! several threads at both ends, while another frame in the same packet costs almost nothing.
 //!
 //! Two kinds of frame are held: delivery receipts of direct messages, which wait for a reply that
-//! is likely to follow, and small broadcasts that we forward while we send many packets. The frames stay in the queues of the
-//! driver, and this module only decides when they are released.
+//! is likely to follow, and small broadcasts that we forward while we send many packets. The frames
+//! stay in the queues of the driver, and this module only decides when they are released.
 //!
 //! Invariants: a held frame leaves no later than the next urgent frame on its link. A browser tab
 //! with throttled timers holds nothing beyond the current task of its event loop.

@@ -11,9 +11,9 @@
 //! *manifest* of their hashes is signed.
 //!
 //! Without a link, a broadcast waits for `LINK_WAIT_TIMEOUT` and then fails. The exception is a
-//! room whose other members have left or are away, where sending on a channel succeeds at once. While all
-//! neighbours run Easypeers 1, which has no channels, their items are *parked* (set aside) so that
-//! plain broadcasts can pass, and they fail after the same time.
+//! room whose other members have left or are away, where sending on a channel succeeds at once.
+//! While all neighbours run Easypeers 1, which has no channels, their items are *parked* (set
+//! aside) so that plain broadcasts can pass, and they fail after the same time.
 
 mod queue;
 

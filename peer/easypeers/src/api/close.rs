@@ -195,8 +195,8 @@ impl Easypeers {
         (self.states().spawner).wait_for(async move { peer.leave().await });
     }
 
-    /// Lets this peer deliver the broadcasts that were sent since `old` has left. A tab that returns
-    /// from the back-forward cache calls it before the new peer's task first runs.
+    /// Lets this peer deliver the broadcasts that were sent since `old` has left. A tab that
+    /// returns from the back-forward cache calls it before the new peer's task first runs.
     #[cfg(any(test, all(feature = "javascript", target_family = "wasm")))]
     pub(crate) fn take_over(&self, old: &Self) {
         let delivered = std::mem::take(&mut old.shared.lock().delivered);

@@ -106,8 +106,8 @@ pub struct Message {
     /// When the message was sent, in milliseconds since 1970 by its author's clock. A message of
     /// Easypeers 1 has no timestamp, so it gets the time of its arrival.
     pub time_ms: u64,
-    /// Whether a direct message is out of order. It was missing for too long, so a later message of its
-    /// author was delivered first.
+    /// Whether a direct message is out of order. It was missing for too long, so a later message of
+    /// its author was delivered first.
     pub late: bool,
 }
 

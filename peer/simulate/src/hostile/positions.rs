@@ -1,7 +1,7 @@
 //! A simulated attack with false positions in real logs.
 //!
-//! The attacker claims to be ahead in each log, at no cost, so that its neighbors choose it as their
-//! source. It ignores their wishes and requests, and itself asks for what it has.
+//! The attacker claims to be ahead in each log, at no cost, so that its neighbors choose it as
+//! their source. It ignores their wishes and requests, and itself asks for what it has.
 
 use std::collections::{HashMap, VecDeque};
 

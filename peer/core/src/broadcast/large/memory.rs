@@ -78,8 +78,8 @@ impl LargeMessages {
             && self.free(now, size, may_evict)
     }
 
-    /// Starts the downloads of the queued messages that now fit. The author with the fewest bytes in
-    /// incomplete messages goes first, so that none takes all the memory that becomes free.
+    /// Starts the downloads of the queued messages that now fit. The author with the fewest bytes
+    /// in incomplete messages goes first, so that none takes all the memory that becomes free.
     pub(in crate::broadcast) fn start_queued(&mut self, now: Mono, out: &mut Vec<Output>) {
         // A download counts against the budget only as its pieces arrive.
         let mut started = 0usize;

@@ -626,7 +626,8 @@ impl LargeMessages {
                     && (!is_moving || now >= held.last_progress + BUSY_SOURCE_TIMEOUT));
             if has_timed_out || source.is_none() {
                 held.cancel_requests();
-                // While we are cut off, nobody has failed to send the message, unless its author is gone.
+                // While we are cut off, nobody has failed to send the message, unless its author is
+                // gone.
                 let is_last = held.timeouts >= MAX_TIMEOUTS - TIMEOUTS_WITHOUT_AUTHOR;
                 let counts = neighbors.has_mesh_link() || is_last;
                 held.timeouts = held.timeouts.saturating_add(counts.into());

@@ -332,8 +332,8 @@ fn a_neighbour_may_fetch_any_number_of_pieces() {
 #[test]
 fn an_author_that_keeps_to_its_rate_is_never_refused() {
     let mut world = World::new(12, 4, 29);
-    // A message is also fetched if a link changes, or if the links of its path are much slower than the
-    // others.
+    // A message is also fetched if a link changes, or if the links of its path are much slower than
+    // the others.
     world.drops_walks = true;
     world.latency = Some(Duration::from_millis(50));
     world.connect_randomly(4);
