@@ -160,7 +160,7 @@ impl Inbox {
 
     /// When the messages that are being merged are due.
     pub(super) fn deadline(&self) -> Option<Mono> {
-        self.merge.as_ref()?.held.first().and(self.end())
+        self.merge.as_ref()?.held.first().and_then(|_| self.end())
     }
 
     /// When the merge ends, unless more messages are awaited by then.

@@ -82,7 +82,7 @@ impl Activity {
                     message.can_write && user == has_passes.then(|| message.from.to_string());
                 let mut record = received.lock().unwrap();
                 record.received.push(name);
-                record.wrong = record.wrong.or((!is_right).then_some(name));
+                record.wrong = record.wrong.or_else(|| (!is_right).then_some(name));
             }
         });
         let (cursor, mut positions) = peer.channel::<Name>("cursor").unwrap();
