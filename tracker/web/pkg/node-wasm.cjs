@@ -117,6 +117,10 @@ var Peer = class {
   static newKey() {
     return callWorker(["newKey"]);
   }
+  /** Delivers the waiting events of all peers, without the event loop. */
+  poll() {
+    for (let batch; batch = (0, import_node_worker_threads2.receiveMessageOnPort)(events.port1); ) deliver(batch.message);
+  }
   /** Makes the worker send the last messages and say goodbye, because the process is exiting. */
   startExit() {
     if (!Atomics.load(cells, HAS_ENDED)) callWorker(["startExit", this.#id]);
@@ -127,7 +131,7 @@ var Peer = class {
    */
   finishExit() {
     const isFlushed = !Atomics.load(cells, HAS_ENDED) && callWorker(["finishExit", this.#id]);
-    for (let batch; batch = (0, import_node_worker_threads2.receiveMessageOnPort)(events.port1); ) deliver(batch.message);
+    this.poll();
     return { isFlushed, heads: "[]" };
   }
 };

@@ -178,14 +178,53 @@ var init_abort = __esm({
   }
 });
 
+// peer/js/audience.js
+function checkProtection(options, known, hasPass) {
+  const hasSecret = hasPass || options.password !== void 0 || options.key !== void 0;
+  for (const name of [...hasSecret ? [] : ["password", "key"], "allow", "identifier"]) {
+    if (name in options && options[name] === void 0) throw missing(name, void 0, "admit anyone who knows the topic");
+  }
+  for (const name of Object.keys(options).filter((name2) => !known.includes(name2))) {
+    if (suggestsProtection(name)) throw invalid(unknown("option", name, known));
+    warnOnce(unknown("option", name, known));
+  }
+}
+function receiversOf(options, known) {
+  const to = options.to ?? options.target ?? void 0;
+  for (
+    const name of
+    /** @type {const} */
+    ["to", "target"]
+  ) {
+    if (to === void 0 && name in options) throw missing(name, options[name], "send to everybody");
+  }
+  for (const name of Object.keys(options).filter((name2) => !known.includes(name2))) {
+    if (to === void 0) throw invalid(unknown("option", name, known));
+    warnOnce(unknown("option", name, known));
+  }
+  return to;
+}
+var PROTECTIONS, suggestsProtection, missing;
+var init_audience = __esm({
+  "peer/js/audience.js"() {
+    init_checks();
+    init_errors();
+    init_warnings();
+    PROTECTIONS = ["password", "allow", "identifier", "relayOnly", "transports"];
+    suggestsProtection = (name) => /pass|pwd|secret|key|kye|^allow/i.test(name) || PROTECTIONS.some((known) => distance(name.toLowerCase(), known.toLowerCase()) <= known.length / 4);
+    missing = (name, value, meaning) => invalid(`the option "${name}" is ${shown(value)}. Give it a value, or leave it out to ${meaning}.`);
+  }
+});
+
 // peer/js/backlog.js
-var MAX_QUEUED_MESSAGES, MAX_QUEUED_BYTES, BROADCAST_TTL_MS, isComparison, Queue, Backlog;
+var MAX_QUEUED_MESSAGES, MAX_QUEUED_BYTES, BROADCAST_TTL_MS, MAX_COUNTED_CHANNELS, isComparison, Queue, Backlog;
 var init_backlog = __esm({
   "peer/js/backlog.js"() {
     init_warnings();
     MAX_QUEUED_MESSAGES = 4096;
     MAX_QUEUED_BYTES = 2 ** 25;
     BROADCAST_TTL_MS = 1e4;
+    MAX_COUNTED_CHANNELS = 256;
     isComparison = ({ name, message }) => !!name?.endsWith(" state") && /^\{"kind":"(greeting|news|reply)","hash":\d+[,}]/.test(message ?? "");
     Queue = class {
       /** @type {Set<Entry>} */
@@ -215,32 +254,35 @@ var init_backlog = __esm({
       #directs = new Queue();
       #broadcasts = new Queue();
       #count = 0;
-      /** The channels whose backlog has been delivered. `undefined` stands for plain messages. @type {Set<string | undefined>} */
-      #opened = /* @__PURE__ */ new Set();
-      /** The channels that have just got a listener, and whose backlog is yet to be delivered. @type {Set<string | undefined>} */
+      /** The channels that have just got a listener, and whose backlog is yet to be delivered. `undefined` stands for plain messages. @type {Set<string | undefined>} */
       #opening = /* @__PURE__ */ new Set();
+      /** The number of dropped broadcasts of each channel. @type {Map<string | undefined, number>} */
+      #missed = /* @__PURE__ */ new Map();
+      /** @type {Set<string | undefined>} */
+      #unbuffered = /* @__PURE__ */ new Set();
+      #hasListener;
       #deliver;
       #onLost;
       /**
-       * `onLost` gets the number of direct messages that an overflow has dropped.
-       * @param {(arrival: any) => void} deliver @param {(count: number) => void} onLost
+       * `onLost` gets the number of direct messages that an overflow has dropped, or of broadcasts that a new listener has missed.
+       * @param {(name?: string) => boolean} hasListener @param {(arrival: any) => void} deliver @param {(count: number) => void} onLost
        */
-      constructor(deliver, onLost) {
+      constructor(hasListener, deliver, onLost) {
+        this.#hasListener = hasListener;
         this.#deliver = deliver;
         this.#onLost = onLost;
       }
-      /** Delivers a message, or buffers it if its channel has never had a listener. @param {Arrival} arrival */
+      /** Delivers a message, or buffers it if its channel has no listener. @param {Arrival} arrival */
       take(arrival) {
         this.#flush(arrival.name);
-        if (this.#opened.has(arrival.name)) return this.#deliver(arrival);
-        if (isComparison(arrival)) return;
-        const time = performance.now();
+        if (this.#hasListener(arrival.name)) return this.#deliver(arrival);
+        if (this.#unbuffered.has(arrival.name) || isComparison(arrival)) return;
         const queue = arrival.direct ? this.#directs : this.#broadcasts;
-        queue.add({ arrival, number: this.#count++, time, bytes: (arrival.data ?? arrival.message)?.length ?? 0 });
-        this.#broadcasts.trim(time - BROADCAST_TTL_MS);
+        queue.add({ arrival, number: this.#count++, time: performance.now(), bytes: (arrival.data ?? arrival.message)?.length ?? 0 });
+        this.#expire();
         const lost = this.#directs.trim(0);
         if (lost.length === 0) return;
-        warnOnce(`more than ${MAX_QUEUED_MESSAGES} direct messages or 32 MiB wait for their first listener, so the oldest are dropped. Listen for "message" on the peer and on each channel that members send to.`);
+        warnOnce(`more than ${MAX_QUEUED_MESSAGES} direct messages or 32 MiB wait for a listener, so the oldest are dropped. Listen for "message" on the peer and on each channel that members send to.`);
         this.#onLost(lost.length);
       }
       /**
@@ -249,19 +291,41 @@ var init_backlog = __esm({
        * @param {string} [name]
        */
       open(name) {
-        if (this.#opened.has(name)) return;
         this.#opening.add(name);
         queueMicrotask(() => this.#flush(name));
       }
-      /** Delivers the backlog of a channel, if that channel has just got its first listener. @param {string} [name] */
-      #flush(name) {
-        if (!this.#opening.delete(name)) return;
-        this.#opened.add(name);
-        this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS);
+      /** Drops a channel's backlog and keeps none from now on, for a protocol that makes up for what it has missed. @param {string} name */
+      skip(name) {
+        this.#unbuffered.add(name);
+        this.#missed.delete(name);
+        for (const entry of this.#waitingFor(name)) this.#remove(entry);
+      }
+      #expire() {
+        for (const { arrival: { name } } of this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS)) {
+          const missed = this.#missed.get(name) ?? 0;
+          if (missed > 0 || this.#missed.size < MAX_COUNTED_CHANNELS) this.#missed.set(name, missed + 1);
+        }
+      }
+      /** @param {string} [name] */
+      #waitingFor(name) {
         const waiting = [...this.#directs.entries, ...this.#broadcasts.entries].filter(({ arrival }) => arrival.name === name);
-        for (const entry of waiting.sort((one, other) => one.number - other.number)) {
-          this.#directs.delete(entry);
-          this.#broadcasts.delete(entry);
+        return waiting.sort((one, other) => one.number - other.number);
+      }
+      /** @param {Entry} entry */
+      #remove(entry) {
+        this.#directs.delete(entry);
+        this.#broadcasts.delete(entry);
+      }
+      /** Delivers the backlog of a channel that has just got a listener, for as long as it has one. @param {string} [name] */
+      #flush(name) {
+        if (!this.#opening.delete(name) || !this.#hasListener(name)) return;
+        this.#expire();
+        const missed = this.#missed.get(name);
+        this.#missed.delete(name);
+        if (missed) this.#onLost(missed);
+        for (const entry of this.#waitingFor(name)) {
+          if (!this.#hasListener(name)) return;
+          this.#remove(entry);
           this.#deliver(entry.arrival);
         }
       }
@@ -301,6 +365,10 @@ var init_listeners = __esm({
       /** Removes a listener, or all listeners of the event if there is no callback. @param {string} name @param {Function} [callback] */
       remove(name, callback) {
         this.#retain(name, (other) => !!callback && other.callback !== callback);
+      }
+      /** @param {string} name */
+      has(name) {
+        return !!this.#lists.get(name)?.length;
       }
       clear() {
         this.#lists.clear();
@@ -397,11 +465,8 @@ function openChannel(name, outbox, backlog) {
     },
     /** @param {unknown} value @param {SendOptions} options */
     async send(value, options = {}) {
-      warnOfUnknown(object("options", options), ["to", "target", "latest", "meta", "signal"]);
-      const { to = options.target ?? void 0, signal } = options;
-      if (to === void 0 && "to" in options) {
-        warnOnce(`"to" is undefined, so a value on the channel "${name}" goes to everybody. Pass an address, or leave "to" out.`);
-      }
+      const to = receiversOf(object("options", options), ["to", "target", "latest", "meta", "signal"]);
+      const { signal } = options;
       const { format, data } = encode(value);
       const head = { name, format, latest: keyOf(options.latest), meta: options.meta === void 0 ? void 0 : jsonOf("meta", options.meta) };
       const sender = {
@@ -428,11 +493,12 @@ function openChannel(name, outbox, backlog) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`);
     }
   }
-  return { channel, deliver };
+  return { channel, listeners, deliver };
 }
 var init_channel = __esm({
   "peer/js/channel.js"() {
     init_abort();
+    init_audience();
     init_checks();
     init_errors();
     init_listeners();
@@ -482,6 +548,166 @@ var init_credentials = __esm({
   }
 });
 
+// peer/js/journal.js
+async function transact(work) {
+  const database = await (connection ??= connect()).catch((error) => {
+    connection = void 0;
+    throw error;
+  });
+  return new Promise((resolve, reject) => {
+    const transaction = database.transaction(TABLE, "readwrite");
+    const result = work(transaction.objectStore(TABLE));
+    transaction.oncomplete = () => resolve(result);
+    transaction.onabort = () => reject(transaction.error);
+    transaction.commit();
+  });
+}
+var FORMAT, TABLE, READ_TIMEOUT_MS, connection, connect, startingWith, ignore, Journal;
+var init_journal = __esm({
+  "peer/js/journal.js"() {
+    init_warnings();
+    FORMAT = 1;
+    TABLE = "unsaved";
+    READ_TIMEOUT_MS = 2e3;
+    connect = () => new Promise((resolve, reject) => {
+      const request = indexedDB.open("easypeers", 1);
+      request.onupgradeneeded = () => request.result.createObjectStore(TABLE);
+      request.onerror = () => reject(request.error);
+      request.onsuccess = () => {
+        const database = request.result;
+        database.onclose = database.onversionchange = () => {
+          database.close();
+          connection = void 0;
+        };
+        resolve(database);
+      };
+    });
+    startingWith = (...parts) => IDBKeyRange.bound(parts, [...parts, []]);
+    ignore = () => {
+    };
+    Journal = class {
+      /** Whether the entries of earlier visits are still being read. */
+      isReading = true;
+      /** Those entries, decrypted. @type {{ id: string, content: Uint8Array }[]} */
+      found = [];
+      /** The entries whose content is in the open document. @type {string[]} */
+      #ids = [];
+      /** The document's name at the store. @type {Uint8Array<ArrayBuffer>} */
+      #name = new Uint8Array();
+      /** Operations run in the order of their calls. @type {Promise<unknown>} */
+      #queue;
+      #user;
+      #call;
+      /**
+       * @param {(verb: 'name' | 'seal' | 'unseal', body?: Uint8Array) => Promise<{ data: Uint8Array<ArrayBuffer> }>} call
+       * @param {string} user the id of the user who is logged in, or an empty string
+       * @param {() => void} onRead
+       */
+      constructor(call, user, onRead) {
+        this.#call = call;
+        this.#user = user;
+        this.#queue = call("name").then(({ data }) => {
+          this.#name = data;
+        });
+        const reading = this.#queue.then(() => this.#read()).catch(ignore);
+        this.read = new Promise((resolve) => {
+          const finish = () => {
+            clearTimeout(timer);
+            this.isReading = false;
+            onRead();
+            resolve(void 0);
+          };
+          const timer = setTimeout(finish, READ_TIMEOUT_MS);
+          reading.then(finish);
+        });
+      }
+      get hasEntries() {
+        return this.#ids.length > 0;
+      }
+      async #read() {
+        const range = startingWith(this.#name, this.#user);
+        const [keys, entries] = await transact((table) => [table.getAllKeys(range), table.getAll(range)]);
+        for (const [at, { format, record }] of entries.result.entries()) {
+          const content = format === FORMAT ? (await this.#call("unseal", record)).data : void 0;
+          if (content?.length) this.found.push({ id: (
+            /** @type {string[]} */
+            keys.result[at][2]
+          ), content });
+        }
+      }
+      /** Returns the content of earlier visits, which the caller must put into the document. The next `write` or `clear` deletes its entries. */
+      take() {
+        this.#ids.push(...this.found.map(({ id }) => id));
+        return this.found.splice(0).map(({ content }) => content);
+      }
+      /**
+       * Replaces this tab's entries by one with all unsaved changes.
+       * @param {Uint8Array} [content] omitted for a shared state, whose changes Rust has
+       */
+      write(content) {
+        const [sealed, id] = [this.#call("seal", content), crypto.getRandomValues(new Uint32Array(4)).join()];
+        const replaced = this.#ids;
+        this.#ids = [id];
+        this.#queue = Promise.all([sealed, this.#queue]).then(async ([{ data: record }]) => {
+          if (record.length === 0) return void this.#ids.push(...replaced);
+          await transact((table) => {
+            table.put({ format: FORMAT, record }, [this.#name, this.#user, id]);
+            for (const old of replaced) table.delete([this.#name, this.#user, old]);
+          });
+        }).catch((error) => {
+          this.#ids = [...this.#ids.filter((other) => other !== id), ...replaced];
+          warnOnce(`unsaved changes are lost if this tab closes, because IndexedDB does not take them: ${error?.name}`);
+        });
+      }
+      /** Deletes this tab's entries, because their changes are saved or have been refused. */
+      clear() {
+        const ids = this.#ids.splice(0);
+        if (ids.length > 0) this.#delete(() => ids.map((id) => [this.#name, this.#user, id]));
+      }
+      /** Deletes the entries of all tabs and users, because the document has been erased. */
+      erase() {
+        this.#ids = [];
+        this.#delete(() => [startingWith(this.#name)]);
+      }
+      /** An entry that stays is harmless, because merging a change twice has no effect. @param {() => (IDBValidKey | IDBKeyRange)[]} keys */
+      #delete(keys) {
+        this.#queue = this.#queue.then(() => transact((table) => keys().forEach((key) => table.delete(key)))).catch(ignore);
+      }
+    };
+  }
+});
+
+// peer/js/login.js
+function loginOptions(given) {
+  const { pass, ...options } = object("options", given);
+  if (typeof pass === "string") throw invalid("pass must be a function that fetches a new pass, not a string");
+  callable("pass", pass);
+  const other = INCOMPATIBLE_OPTIONS.find((name) => options[name] !== void 0 && options[name] !== false);
+  if (other) throw invalid(`a pass cannot be combined with the option ${other}; remove that option`);
+  return {
+    ...options,
+    async [PASS](peer) {
+      const text2 = await pass(peer);
+      if (typeof text2 === "string") return text2.trim().slice(0, MAX_PASS_CHARS);
+      throw invalid(`it returned a value of type ${kindOf(text2)}. Return the text of issuer.pass(), as with response.text()`);
+    }
+  };
+}
+function withUser(value) {
+  if (value?.user) value.user = JSON.parse(value.user);
+  return value;
+}
+var PASS, INCOMPATIBLE_OPTIONS, MAX_PASS_CHARS;
+var init_login = __esm({
+  "peer/js/login.js"() {
+    init_checks();
+    init_errors();
+    PASS = /* @__PURE__ */ Symbol("pass");
+    INCOMPATIBLE_OPTIONS = ["key", "password", "token", "identifier", "address", "compat", "acceptBridged"];
+    MAX_PASS_CHARS = 9e3;
+  }
+});
+
 // peer/js/kept-document.js
 function storeOf(keep) {
   if (keep === void 0 || keep === false) return void 0;
@@ -489,12 +715,19 @@ function storeOf(keep) {
   if (kindOf(keep) === "URL" || typeof keep === "string" && keep !== "") return String(keep);
   throw invalid(`keep must be true or the URL of a tracker, not ${shown(keep)}`);
 }
-var REMOTE_CHANGE_REPORT_INTERVAL_MS, LOST_NOTE, RETRY_NOTE, lastNumber, errorOf, KeptDocument;
+var REMOTE_CHANGE_REPORT_INTERVAL_MS, JOURNAL_DELAY_MS, JOURNAL_DELAY_AFTER_FAILURE_MS, CLOSING_COMPACTION_TIMEOUT_MS, REFUSALS, JOURNAL_NOTE, LOST_NOTE, RETRY_NOTE, lastNumber, errorOf, KeptDocument;
 var init_kept_document = __esm({
   "peer/js/kept-document.js"() {
     init_checks();
     init_errors();
+    init_journal();
+    init_login();
     REMOTE_CHANGE_REPORT_INTERVAL_MS = 1e3;
+    JOURNAL_DELAY_MS = 2e3;
+    JOURNAL_DELAY_AFTER_FAILURE_MS = 200;
+    CLOSING_COMPACTION_TIMEOUT_MS = 1e4;
+    REFUSALS = ["read_only", "wrong_secret"];
+    JOURNAL_NOTE = "They are saved when this user next opens the document in this browser";
     LOST_NOTE = "The document is closed, so they are lost unless another member or a local copy has them";
     RETRY_NOTE = "Changes are saved when it is back, if the document is still open then";
     lastNumber = 0;
@@ -521,6 +754,16 @@ var init_kept_document = __esm({
       #isDeleted = false;
       /** The last call of `erase`. @type {Promise<unknown> | undefined} */
       #erasing;
+      /** @type {Journal | undefined} */
+      #journal;
+      /** @type {ReturnType<typeof setTimeout> | undefined} */
+      #journalTimer;
+      /** Whether there are changes that neither the journal nor the store has. */
+      #isJournalBehind = false;
+      /** The code of the store's last error, until it has loaded or saved something. @type {string | undefined} */
+      #errorCode;
+      /** The room that the document belongs to. */
+      #identifier;
       /**
        * @param {() => Peer} peer
        * @param {'yjs' | 'state'} kind
@@ -537,13 +780,18 @@ var init_kept_document = __esm({
         this.#url = url;
         this.#owner = owner;
         this.#call(kind);
+        this.#identifier = peer().call("identifier");
+        if (peer().noteUnsaved) return;
+        const user = withUser(peer().call("me")).user?.id ?? "";
+        this.#journal = new Journal(async (verb, body) => this.#call(verb, body), user, () => this.#onJournalRead());
       }
       /**
        * Calls Rust. `Verb` in binding/keep.rs explains the operations.
-       * @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close' | 'awaitClose'} verb
+       * @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close' | 'awaitClose' | 'name' | 'seal' | 'unseal'} verb
+       * @param {Uint8Array} [body]
        */
-      #call(verb) {
-        return this.#peer().call("keep", [verb, this.#name, this.#url, this.number]);
+      #call(verb, body) {
+        return this.#peer().call("keep", [verb, this.#name, this.#url, this.number], body);
       }
       /** Moves the document to the new peer of a tab that has returned from the back-forward cache. @param {Peer} old */
       takeOver(old) {
@@ -556,9 +804,12 @@ var init_kept_document = __esm({
       get kind() {
         return this.#kind;
       }
-      /** @returns {Status} */
+      /** A document is not loaded until it also has the changes from the journal. @returns {Status} */
       get #status() {
-        return this.#closed ? this.#finalStatus : this.#call("status");
+        if (this.#closed) return this.#finalStatus;
+        const status = this.#call("status");
+        const isWaiting = this.#journal?.isReading || status.isLoaded && this.#journal?.found.length;
+        return isWaiting ? { isLoaded: false, isSaved: false, isRead: false, isCurrent: false } : status;
       }
       get isLoaded() {
         return this.#status.isLoaded;
@@ -591,13 +842,53 @@ var init_kept_document = __esm({
       async loaded() {
         const error = this.#closed ? !this.isLoaded && failure("closed", "the peer is closed") : errorOf(await this.#call("loaded"));
         if (error) throw error;
+        if (!this.#journal) return;
+        await this.#journal.read;
+        this.#restore();
+      }
+      /** Takes the changes of earlier visits from the journal, once the store has shown that the document exists and the password is right. */
+      #restore() {
+        const [journal, peer] = [this.#journal, this.#peer()];
+        if (!journal?.found.length || this.#closed || this.#isDeleted || !this.#call("status").isLoaded) return;
+        const { canWrite, user } = peer.call("me");
+        if (!canWrite && !user || peer.call("identifier") !== this.#identifier) return void (journal.found = []);
+        const contents = journal.take();
+        if (!canWrite) {
+          journal.clear();
+          return this.#owner.onError(failure("read_only", `this user can no longer write, so the changes to "${this.#name}" from an earlier visit are dropped`));
+        }
+        try {
+          for (const content of contents) this.#owner.restore(content);
+        } catch (cause) {
+          this.#owner.onError(failure("bad_record", `the changes to "${this.#name}" from an earlier visit cannot be read`, { cause }));
+        }
+        this.#call("changed");
+        this.changed();
+      }
+      #onJournalRead() {
+        this.#restore();
+        if (!this.#closed) this.#owner.onProgress();
+        this.#registry.onJournalRead();
+      }
+      /** Writes the unsaved changes to the journal now. */
+      writeJournal() {
+        clearTimeout(this.#journalTimer);
+        this.#journalTimer = void 0;
+        if (!this.#journal || this.#closed || this.#isDeleted) return;
+        const peer = this.#peer();
+        if (this.isSaved || !peer.call("me").canWrite || REFUSALS.includes(this.#errorCode ?? "")) this.#journal.clear();
+        else if (this.#isJournalBehind && peer.call("status").code !== "removed") this.#journal.write(this.#owner.unsaved?.());
+        this.#isJournalBehind = false;
       }
       /** Reports a local change. The pending call keeps a Node process running until Rust has tried to save the change. */
       changed() {
         if (this.#closed) [this.#finalStatus.isSaved, this.#isChangedSinceClose] = [false, true];
         if (this.#isDeleted) return;
         this.#registry.onChanged();
-        if (this.#closed || this.#isLocalChangeReported) return;
+        if (this.#closed) return;
+        this.#isJournalBehind = true;
+        if (this.#journal) this.#journalTimer ??= setTimeout(() => this.writeJournal(), this.#errorCode ? JOURNAL_DELAY_AFTER_FAILURE_MS : JOURNAL_DELAY_MS);
+        if (this.#isLocalChangeReported) return;
         this.#isLocalChangeReported = true;
         if (this.#kind === "yjs") return void this.#call("changed");
         this.#call("check").then((error) => {
@@ -637,6 +928,7 @@ var init_kept_document = __esm({
       #onDeleted(error) {
         if (this.#isDeleted) return;
         this.#isDeleted = true;
+        this.#journal?.erase();
         this.#owner.onError(error, !this.#erasing);
       }
       compact() {
@@ -648,20 +940,37 @@ var init_kept_document = __esm({
        */
       hurry(isLeaving) {
         if (!this.#closed && (isLeaving || !this.isSaved)) this.#call(isLeaving ? "rescue" : "hurry");
+        if (isLeaving) this.writeJournal();
       }
-      /** Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes. */
-      close() {
+      /** Compacts the stored copy, and resolves when that has ended or has taken too long. */
+      #compactBeforeClosing() {
+        return new Promise((resolve) => {
+          const timer = setTimeout(resolve, CLOSING_COMPACTION_TIMEOUT_MS);
+          this.compact().catch(() => {
+          }).then(() => resolve(clearTimeout(timer)));
+        });
+      }
+      /**
+       * Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes.
+       * @param {boolean} compacts whether to compact a Yjs document first
+       */
+      close(compacts = false) {
         if (this.#closed) return this.#closed;
+        this.writeJournal();
+        if (this.#kind === "state" && !this.#journal) this.hurry(false);
         this.#finalStatus = this.#status;
         const wasSaved = this.#finalStatus.isSaved;
-        const closing = this.#kind === "state" ? Promise.all([this.#call("awaitClose"), this.#erasing]).then(([error]) => error) : this.#erasing?.then(() => this.#call("close")) ?? this.#call("close");
+        const closing = this.#kind === "state" ? Promise.all([this.#call("awaitClose"), this.#erasing]).then(([error]) => error) : (this.#erasing ?? (compacts ? this.#compactBeforeClosing() : void 0))?.then(() => this.#call("close")) ?? this.#call("close");
         return this.#closed = closing.then((error) => {
           const wasDeleted = this.#isDeleted;
           this.#isDeleted ||= error?.[0] === "deleted";
           this.#finalStatus.isSaved = !error && (this.#kind === "state" || !this.#isChangedSinceClose);
+          if (this.#isDeleted) this.#journal?.erase();
+          else if (!error || REFUSALS.includes(error[0])) this.#journal?.clear();
           this.#registry.onClosed();
+          const note = this.#journal?.hasEntries ? JOURNAL_NOTE : LOST_NOTE;
           if (wasDeleted) return false;
-          if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST_NOTE}`));
+          if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${note}`));
           else if (!wasSaved || this.#isChangedSinceClose) this.#owner.onProgress();
           return !error;
         });
@@ -672,6 +981,11 @@ var init_kept_document = __esm({
        */
       take({ error, id, question, data }) {
         if (error?.[0] === "deleted" && !this.#closed) return this.#onDeleted(failure(...error));
+        if (!question) {
+          if (error?.[0] !== "bad_record") this.#errorCode = error?.[0];
+          this.#restore();
+          if (this.#journal && (error || this.isSaved)) this.writeJournal();
+        }
         if (error?.[0] === "unreachable") error[1] += `. ${RETRY_NOTE}`;
         if (error) return this.#closed && error[0] !== "bad_record" ? void 0 : this.#owner.onError(failure(...error));
         if (!question) return this.#owner.onProgress();
@@ -720,8 +1034,15 @@ var init_documents = __esm({
       #peer;
       #onSaved;
       warnOnce = warnOnce;
-      /** @param {() => import('./batch.js').Peer} peer @param {() => void} onSaved */
-      constructor(peer, onSaved) {
+      /**
+       * @param {() => import('./batch.js').Peer} peer
+       * @param {() => void} onSaved
+       * @param {import('./backlog.js').Backlog} backlog
+       * @param {import('./requests.js').Requests} requests
+       */
+      constructor(peer, onSaved, backlog, requests) {
+        this.skipBacklog = (channel) => backlog.skip(channel);
+        this.hasHandler = (name) => requests.has(name);
         this.#peer = peer;
         this.#onSaved = onSaved;
       }
@@ -734,8 +1055,9 @@ var init_documents = __esm({
        * @param {unknown} key
        * @param {Unsaved} unsaved
        */
-      waitFor(key, unsaved) {
-        this.#unsaved.set(key, unsaved);
+      waitFor(key, unsaved2) {
+        this.#unsaved.set(key, unsaved2);
+        this.#peer().noteUnsaved?.(this, true);
       }
       /**
        * Records a change to a Yjs document that this peer cannot save now. By default, it counts as unsaved until the document is connected.
@@ -743,9 +1065,9 @@ var init_documents = __esm({
        * @param {unknown} keep
        * @param {Unsaved} unsaved
        */
-      waitForYjs(name, keep, unsaved = { isSettled: false }) {
+      waitForYjs(name, keep, unsaved2 = { isSettled: false }) {
         const url = storeOf(keep);
-        if (url !== void 0) this.waitFor(keyOf2("yjs", name, url), unsaved);
+        if (url !== void 0) this.waitFor(keyOf2("yjs", name, url), unsaved2);
       }
       /** Calls `onSaved` if the last unsaved changes have now settled. */
       checkSaved() {
@@ -754,6 +1076,7 @@ var init_documents = __esm({
           if (!isSettled) return;
           this.#unsaved.delete(key);
         }
+        this.#peer().noteUnsaved?.(this, false);
         this.#onSaved();
       }
       /**
@@ -785,6 +1108,7 @@ var init_documents = __esm({
         const key = keyOf2(kind, name, url);
         const kept = new KeptDocument(this.#peer, kind, name, url, owner, {
           onChanged: () => this.waitFor(key, kept),
+          onJournalRead: () => this.checkSaved(),
           onClosed: () => {
             this.#kept.delete(kept.number);
             this.checkSaved();
@@ -818,6 +1142,10 @@ var init_documents = __esm({
       hurry(isLeaving) {
         for (const kept of this.#kept.values()) kept.hurry(isLeaving);
       }
+      /** Writes the unsaved changes to IndexedDB at once, because the tab may be about to close. */
+      writeJournals() {
+        for (const kept of this.#kept.values()) kept.writeJournal();
+      }
       /**
        * Moves the kept documents from the old peer to the new one, when a tab has returned from the
        * back-forward cache.
@@ -849,6 +1177,7 @@ var init_status_failures = __esm({
     GRACE_PERIOD_MS = 5e3;
     FAILURES = {
       password_mismatch: [0, "Check that all members use the same password or key."],
+      other_version: [GRACE_PERIOD_MS],
       tracker_refused: [0, 'Check the option "token" or "pass", and the access settings of the tracker.'],
       token_failed: [0],
       removed: [0, "The peer returns if your backend issues a new pass."],
@@ -907,7 +1236,7 @@ var init_status_failures = __esm({
        */
       onHost() {
         if (this.#wasLinked) return;
-        if (this.#status?.code === "link_failed" || this.#status?.code === "no_network") this.#reportOnce();
+        if (["link_failed", "no_network", "other_version"].includes(this.#status?.code ?? "")) this.#reportOnce();
       }
       #reportOnce() {
         if (!this.#status || this.#reported.has(this.#status.code)) return;
@@ -955,7 +1284,7 @@ function transferOf(peer, known, start, forget) {
       return this;
     },
     cancel() {
-      transfer.done.catch(ignore);
+      transfer.done.catch(ignore2);
       peer.call("stopFile", id);
     }
   };
@@ -974,13 +1303,13 @@ function transferOf(peer, known, start, forget) {
   transfer.done = watch().finally(() => forget(id));
   return transfer;
 }
-var ignore, Files;
+var ignore2, Files;
 var init_files = __esm({
   "peer/js/files.js"() {
     init_checks();
     init_errors();
     init_listeners();
-    ignore = () => {
+    ignore2 = () => {
     };
     Files = class {
       #peer;
@@ -1025,14 +1354,14 @@ var init_files = __esm({
           hasEnded = true;
         });
         const receive = (serve, folder) => {
-          this.#peer.call("acceptFile", { id, folder })?.catch(ignore);
+          this.#peer.call("acceptFile", { id, folder })?.catch(ignore2);
           isAccepted = true;
           if (!hasEnded) this.#served.set(id, serve);
           return done;
         };
         const accept = async (target) => {
           if (isAccepted) throw invalid("the offer is accepted already");
-          if (typeof target === "string") return receive(ignore, target).then(() => `${target}/${about.name}`);
+          if (typeof target === "string") return receive(ignore2, target).then(() => `${target}/${about.name}`);
           if (target === void 0) {
             const parts = [];
             await receive(async ({ data }) => {
@@ -1043,7 +1372,7 @@ var init_files = __esm({
           if (typeof target?.getWriter !== "function") throw invalid(`accept takes nothing, a WritableStream, or in Node a folder, not ${shown(target)}`);
           const writer = target.getWriter();
           await receive(({ data }) => data.length > 0 ? writer.write(data) : writer.close()).catch((error) => {
-            writer.abort(error).catch(ignore);
+            writer.abort(error).catch(ignore2);
             throw error;
           });
         };
@@ -1088,37 +1417,6 @@ var init_duplicate_filter = __esm({
         return true;
       }
     };
-  }
-});
-
-// peer/js/login.js
-function loginOptions(given) {
-  const { pass, ...options } = object("options", given);
-  if (typeof pass === "string") throw invalid("pass must be a function that fetches a new pass, not a string");
-  callable("pass", pass);
-  const other = INCOMPATIBLE_OPTIONS.find((name) => options[name] !== void 0 && options[name] !== false);
-  if (other) throw invalid(`a pass cannot be combined with the option ${other}; remove that option`);
-  return {
-    ...options,
-    async [PASS](peer) {
-      const text2 = await pass(peer);
-      if (typeof text2 === "string") return text2.trim().slice(0, MAX_PASS_CHARS);
-      throw invalid(`it returned a value of type ${kindOf(text2)}. Return the text of issuer.pass(), as with response.text()`);
-    }
-  };
-}
-function withUser(value) {
-  if (value?.user) value.user = JSON.parse(value.user);
-  return value;
-}
-var PASS, INCOMPATIBLE_OPTIONS, MAX_PASS_CHARS;
-var init_login = __esm({
-  "peer/js/login.js"() {
-    init_checks();
-    init_errors();
-    PASS = /* @__PURE__ */ Symbol("pass");
-    INCOMPATIBLE_OPTIONS = ["key", "password", "token", "identifier", "address", "compat", "acceptBridged"];
-    MAX_PASS_CHARS = 9e3;
   }
 });
 
@@ -1295,6 +1593,10 @@ var init_requests = __esm({
       stop() {
         for (const id of this.#running.keys()) this.cancel(id);
       }
+      /** @param {string} name */
+      has(name) {
+        return this.#handlers.has(name);
+      }
       /**
        * Registers a handler. Returns a function that removes it, unless another has replaced it.
        * @param {string} name @param {Handler} handler
@@ -1389,6 +1691,83 @@ var init_health = __esm({
   }
 });
 
+// peer/js/state-updates.js
+function refuseNesting() {
+  if (isUpdating) throw failure("bad_value", "the function of update may run again, so it must not write to a state. Write after update has returned");
+}
+function run(change, json) {
+  const old = json === null ? void 0 : JSON.parse(json);
+  const oldJson = JSON.stringify(old);
+  let value;
+  isUpdating = true;
+  try {
+    value = change(old);
+  } finally {
+    isUpdating = false;
+  }
+  if (typeof value?.then === "function") {
+    value.then(void 0, () => {
+    });
+    throw failure("bad_value", "the function of update has returned a promise. It must not be async: await what it needs first");
+  }
+  if (value === void 0 && old === void 0) return [void 0];
+  if (value === void 0) throw failure("bad_value", "the function of update has returned undefined. Return the new value, or call delete to remove the key");
+  const newJson = jsonOf("the value", value);
+  return newJson === oldJson ? [value] : [value, newJson];
+}
+function createUpdates(call, onWritten, onError) {
+  const functions = [];
+  const skip = (key, cause) => queueMicrotask(() => {
+    onError(failure("bad_value", `an update of "${key}" could not run again, and is skipped: ${cause?.message ?? cause}`, { cause }));
+  });
+  function catchUp([key, json, ...slots]) {
+    let changed;
+    for (const slot of slots) {
+      try {
+        changed = run(functions[slot], changed ?? json)[1] ?? changed;
+      } catch (error) {
+        skip(key, error);
+      }
+    }
+    return changed;
+  }
+  return {
+    /** Runs a new function, writes its result and returns it. @param {string} key @param {Change} change */
+    add(key, change) {
+      refuseNesting();
+      const read3 = call("read", key);
+      if (!read3) throw failure("closed", "the peer is closed");
+      const caughtUp = catchUp(read3);
+      const [value, json = caughtUp] = run(change, caughtUp ?? read3[1]);
+      const slot = call("update", key, 0, json);
+      if (slot === false) throw failure("closed", "the peer is closed");
+      if (slot !== null) functions[slot] = change;
+      if (slot !== null || json !== void 0) onWritten();
+      return value;
+    },
+    /** Runs all functions again whose results are missing. */
+    rerun() {
+      if (functions.length === 0) return;
+      for (let read3; read3 = call("due"); ) {
+        const json = catchUp(read3);
+        try {
+          if (call("rerun", read3[0], 0, json) !== false && json !== void 0) onWritten();
+        } catch (error) {
+          skip(read3[0], error);
+        }
+      }
+    }
+  };
+}
+var isUpdating;
+var init_state_updates = __esm({
+  "peer/js/state-updates.js"() {
+    init_errors();
+    init_values();
+    isUpdating = false;
+  }
+});
+
 // peer/js/state.js
 function openState(name, peer, onOpen) {
   const listeners = new Listeners(["change", "current", "saved", "error"]);
@@ -1397,11 +1776,18 @@ function openState(name, peer, onOpen) {
   let wasCurrent = false;
   let wasReadAsStale = false;
   let hasWritten = false;
+  const missed = /* @__PURE__ */ new Set();
   let loaded2;
   let kept;
   const health = createHealth(() => !kept || kept.isLoaded || ["no_store", "deleted"].includes(health.error?.code ?? ""));
   const call = (verb, key = "", after = 0, body) => peer().call("state", [verb, name, key, after], body);
+  const updates = createUpdates(call, onWritten, (error) => listeners.emit(state, "error", error) || warnOnce(error.message));
+  function onWritten() {
+    hasWritten = true;
+    kept?.changed();
+  }
   function emitChanges() {
+    updates.rerun();
     const isReporting = unreported.length > 0;
     const changes = call("changes", "", version);
     version = changes.shift();
@@ -1419,39 +1805,46 @@ function openState(name, peer, onOpen) {
     return isLoaded ? loaded2?.catch(() => {
     }) : void 0;
   }
-  function write(verb, key, json) {
-    if (!call(verb, text("a key", key), 0, json)) throw failure("closed", "the peer is closed");
-    hasWritten = true;
-    kept?.changed();
+  function write(key, json) {
+    refuseNesting();
+    missed.delete(key);
+    if (!call("write", text("a key", key), 0, json)) throw failure("closed", "the peer is closed");
+    onWritten();
     emitChanges();
   }
   function update(key, change) {
     callable("the second argument of update", change);
-    const read3 = call("read", text("a key", key));
-    if (!read3) throw failure("closed", "the peer is closed");
-    const old = parsed(read3[0]);
-    const oldJson = JSON.stringify(old);
-    const value = change(old);
-    if (typeof value?.then === "function") {
-      value.then(void 0, () => {
-      });
-      throw failure("bad_value", "the function of update has returned a promise. It must not be async: await what it needs first");
-    }
-    if (value === void 0 && old === void 0) return void 0;
-    if (value === void 0) throw failure("bad_value", "the function of update has returned undefined. Return the new value, or call delete to remove the key");
-    const json = jsonOf("the value", value);
-    if (json !== oldJson) write({ update: read3[1] }, key, json);
+    const value = updates.add(text("a key", key), change);
+    missed.delete(key);
+    emitChanges();
     return value;
+  }
+  function isLoading() {
+    const [current, isLoaded] = call("status");
+    return !current && !isLoaded;
+  }
+  const peek = (key) => parsed(call("get", text("a key", key)));
+  function get(key) {
+    const value = peek(key);
+    if (value !== void 0) missed.delete(key);
+    else if (isLoading()) {
+      if (missed.size === 0) queueMicrotask(() => missed.clear());
+      missed.add(key);
+    }
+    return value;
+  }
+  function set(key, value) {
+    const json = jsonOf("the value", value);
+    if (missed.has(key)) update(key, (now = JSON.parse(json)) => now);
+    else write(key, json);
   }
   const state = {
     name,
-    /** @param {string} key */
-    get: (key) => parsed(call("get", text("a key", key))),
-    /** @param {string} key @param {unknown} value */
-    set: (key, value) => write("write", key, jsonOf("the value", value)),
+    get,
+    set,
     update,
     /** @param {string} key */
-    delete: (key) => write("write", key),
+    delete: (key) => write(key),
     async erase() {
       if (!kept) throw invalid(`erase() works on the tracker's copy, so it needs the option "keep"`);
       await kept.erase();
@@ -1475,6 +1868,7 @@ function openState(name, peer, onOpen) {
   };
   Object.assign(state, { addListener: state.on, removeListener: state.off });
   Object.defineProperty(state, HEALTH, { get: () => health });
+  Object.defineProperty(state, /* @__PURE__ */ Symbol.for("easypeers peek"), { value: peek });
   Object.defineProperty(state, "loaded", { get: () => loaded2 ??= load2() });
   Object.defineProperty(state, "current", { get: isCurrent });
   Object.defineProperty(state, "saved", { get: () => kept?.isSaved ?? false });
@@ -1494,6 +1888,10 @@ function openState(name, peer, onOpen) {
   function keep(documents, option) {
     if (kept) return;
     kept = documents.keep("state", name, option, {
+      restore(writes) {
+        call("merge", "", 0, writes);
+        emitChanges();
+      },
       onProgress() {
         health.progress(!!kept?.isSaved);
         if (kept?.isSaved) listeners.emit(state, "saved", { saved: true });
@@ -1512,9 +1910,10 @@ function openState(name, peer, onOpen) {
   async function takeOver(old) {
     reload();
     version = 0;
-    const { data } = await old.call("state", ["save", name, "", 0]);
+    const [writes, own] = await Promise.all(["save", "saveUpdates"].map((verb) => old.call("state", [verb, name, "", 0])));
     call("open");
-    call("merge", "", 0, data);
+    call("merge", "", 0, writes.data);
+    call("mergeUpdates", "", 0, own.data);
   }
   call("open");
   queueMicrotask(onOpen);
@@ -1527,6 +1926,7 @@ var init_state = __esm({
     init_errors();
     init_health();
     init_listeners();
+    init_state_updates();
     init_values();
     init_warnings();
     parsed = (json) => json === null ? void 0 : JSON.parse(json);
@@ -1575,7 +1975,10 @@ function listen() {
   if (listening || typeof globalThis.addEventListener !== "function") return;
   listening = true;
   leaveLast();
-  addEventListener("beforeunload", leaveLast);
+  addEventListener("beforeunload", () => {
+    leaveLast();
+    living.forEach((life) => life.prepareToLeave());
+  });
   addEventListener("pageshow", (event) => {
     if (event.persisted) living.forEach((life) => life.comeBack());
   });
@@ -1617,14 +2020,13 @@ function rateOf(rate) {
   return { rate: whole("rate.perSecond", perSecond, 1, 1e6), burst: whole("rate.burst", burst, 1, 1e6) };
 }
 function read2(options, defaultTracker) {
-  if (options === null) throw invalid("options must be an object, not null");
-  if (typeof options.pass === "function") throw invalid('the option "pass" needs await Easypeers.login(topic, options) in place of the constructor');
-  if (typeof options !== "object") warnOnce("the second argument is ignored, because it is no object. Options look like { trackers: 'wss://...' }.");
-  else warnOfUnknown(options, OPTIONS);
+  if (kindOf(options) !== "Object") throw invalid(`options must be an object, not ${options === null ? null : `a value of type ${kindOf(options)}`}`);
+  if ("pass" in options) throw invalid('the option "pass" needs await Easypeers.login(topic, options) in place of the constructor');
+  checkProtection(options, OPTIONS, !!options[PASS]);
   const { tracker: tracker2, maxPeers, timeout, history, identifier, address, password, iceServers, relayOnly, acceptBridged, compat } = options;
   if (tracker2 !== void 0 && options.trackers !== void 0) warnOnce('"tracker" is ignored, because "trackers" is given too.');
   for (const name of ["relayOnly", "quic", "acceptBridged", "compat", "canHost"]) {
-    if (options[name] === "false") warnOnce(`"${name}" is on, because it is the text "false". Pass true or false.`);
+    if (options[name] === "false") throw invalid(`the option "${name}" is the text "false". Pass true or false.`);
   }
   const trackers = [options.trackers ?? tracker2 ?? defaultTracker].flat();
   return {
@@ -1668,12 +2070,16 @@ function define(Peer2, defaultTracker) {
     #options;
     #seed;
     #peer;
-    #backlog = new Backlog((arrival) => this.#deliver(arrival), (lost) => this.#listeners.emit(this, "lagged", lost));
+    #backlog = new Backlog(
+      (name) => !!(name === void 0 ? this.#listeners : this.#channels.get(name)?.listeners)?.has("message"),
+      (arrival) => this.#deliver(arrival),
+      (lost) => this.#listeners.emit(this, "lagged", lost)
+    );
     #listeners = new Listeners(EVENTS, (name) => name === "message" && this.#backlog.open());
-    #documents = new Documents(() => this.#peer, () => this.#listeners.emit(this, "saved", { saved: true }));
+    #requests = new Requests(() => this.#peer);
+    #documents = new Documents(() => this.#peer, () => this.#listeners.emit(this, "saved", { saved: true }), this.#backlog, this.#requests);
     #channels = /* @__PURE__ */ new Map();
     #states = /* @__PURE__ */ new Map();
-    #requests = new Requests(() => this.#peer);
     #files;
     #heard = new DuplicateFilter();
     #isBatchRepeated = false;
@@ -1700,11 +2106,14 @@ function define(Peer2, defaultTracker) {
     });
     #left = false;
     #life = {
-      leave: () => {
+      // IndexedDB needs a moment, which a page may not have after `pagehide`.
+      prepareToLeave: () => this.#documents.writeJournals(),
+      leave: (isCached) => {
         this.#left = true;
         this.#documents.hurry(true);
         const unfinished = this.#outbox.size + this.#outbox.uploads;
         if (unfinished > 0) warn(`the page is left, and ${counted(unfinished, "message")} may not have arrived.`);
+        if (isCached) this.#peer.call("useTrackers", false).catch(closed);
         this.#peer.call("leave").catch(closed);
       },
       // The page comes back from the cache of pages that were left.
@@ -1716,6 +2125,7 @@ function define(Peer2, defaultTracker) {
         this.#options.key = login?.key ?? this.#options.key;
         this.#credentials.cancelAll();
         this.#start();
+        this.#peer.takeOver?.(old);
         if (login) this.#peer.call("resumeLogin", login);
         this.#documents.takeOver(old);
         for (const { takeOver } of this.#states.values()) takeOver(old);
@@ -1737,6 +2147,7 @@ function define(Peer2, defaultTracker) {
     constructor(topic, options = {}) {
       this.#topic = text("topic", topic);
       this.#options = read2(options, defaultTracker);
+      if (!topic && !(options.password ?? options.key ?? options.identifier ?? options[PASS])) throw invalid("the topic is empty. Name the room.");
       this.#seed = seedOf(options.identity);
       this.#token = options.token;
       this.#pass = options[PASS];
@@ -1859,7 +2270,7 @@ function define(Peer2, defaultTracker) {
       if (args.length < 2 || areOptions(first, second)) {
         const latest = second?.latest === void 0 ? void 0 : text("latest", second.latest);
         if (latest !== void 0 && isAddress(first) && this.#knows(first)) {
-          warnOnce('send(address, { latest }) sends the address to everybody, as text. A direct message is send(address, data), without "latest".');
+          throw invalid('send(address, { latest }) would send the address to everybody. A direct message is send(address, data), without "latest".');
         }
         return this.#outbox.broadcast(plain(latest), payload(first));
       }
@@ -1983,6 +2394,7 @@ function define(Peer2, defaultTracker) {
       return this.#set.identifier ?? this.#peer.call("identifier");
     }
     set identifier(identifier) {
+      if (this.#pass) throw invalid('a pass is for one room, so "identifier" cannot be set. Close this peer, and log in to the other room.');
       const [checked, moving] = [hex("identifier", identifier), this.#peer.call("setIdentifier", identifier)];
       this.#change("identifier", checked, moving);
       this.#moved = moving.catch(closed);
@@ -2076,6 +2488,7 @@ var living, listening, leave, OPTIONS, EVENTS, SEEN, NO_ID, SELF, closed, plain,
 var init_api = __esm({
   "peer/js/api.js"() {
     init_abort();
+    init_audience();
     init_backlog();
     init_channel();
     init_checks();
@@ -2095,7 +2508,7 @@ var init_api = __esm({
     init_warnings();
     living = /* @__PURE__ */ new Set();
     listening = false;
-    leave = () => living.forEach((life) => life.leave());
+    leave = (event) => living.forEach((life) => life.leave(event.persisted));
     OPTIONS = [
       "trackers",
       "tracker",
@@ -2198,6 +2611,68 @@ var init_batch = __esm({
   }
 });
 
+// peer/js/node-last-save.js
+function noteUnsaved(peer, isUnsaved, setImmediate) {
+  if (isUnsaved) {
+    unsaved.add(peer);
+    listen2(true);
+  } else if (unsaved.delete(peer)) {
+    setImmediate(() => setImmediate(() => listen2(unsaved.size > 0)));
+  }
+}
+function listen2(isWanted) {
+  if (isWanted === isListening) return;
+  isListening = isWanted;
+  process[isWanted ? "on" : "off"]("removeListener", onRemoved);
+  for (const signal of SIGNALS) process[isWanted ? "prependListener" : "off"](signal, onSignal);
+}
+function onRemoved(event) {
+  if (!SIGNALS.includes(event)) return;
+  justRemoved.add(event);
+  queueMicrotask(() => justRemoved.clear());
+}
+function listenAfterOthers(signal) {
+  const listenIfLast = () => {
+    if (process.listenerCount(signal) === 0) listen2(unsaved.size > 0);
+  };
+  process.on("removeListener", listenIfLast);
+  queueMicrotask(() => {
+    process.off("removeListener", listenIfLast);
+    listen2(unsaved.size > 0);
+  });
+}
+function onSignal(signal) {
+  if (justRemoved.has(signal) && process.listenerCount(signal) === 1) return;
+  listen2(false);
+  if (process.listenerCount(signal) > 0) return listenAfterOthers(signal);
+  saveNow();
+  process.kill(process.pid, signal);
+}
+function saveNow() {
+  const [peers, end] = [[...unsaved], performance.now() + SAVE_TIMEOUT_MS];
+  for (const peer of peers) peer.startSaving();
+  const poll = () => peers.map((peer) => peer.pollSaving());
+  let results = poll();
+  for (let left = SAVE_TIMEOUT_MS / POLL_INTERVAL_MS; left > 0 && results.includes("saving") && performance.now() < end; left--) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_INTERVAL_MS);
+    results = poll();
+  }
+  if (results.some((result) => result !== "saved")) warn("the process ends, and the last changes to a kept document could not be saved.");
+}
+var SAVE_TIMEOUT_MS, POLL_INTERVAL_MS, SIGNALS, unsaved, isListening, justRemoved;
+var init_node_last_save = __esm({
+  "peer/js/node-last-save.js"() {
+    init_warnings();
+    SAVE_TIMEOUT_MS = 5e3;
+    POLL_INTERVAL_MS = 2;
+    SIGNALS = /** @type {const} */
+    ["SIGINT", "SIGTERM"];
+    unsaved = /* @__PURE__ */ new Set();
+    isListening = false;
+    justRemoved = /* @__PURE__ */ new Set();
+  }
+});
+
 // peer/js/node-peer.js
 var node_peer_exports = {};
 __export(node_peer_exports, {
@@ -2207,6 +2682,7 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
   const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
   const running = /* @__PURE__ */ new Set();
   function exit() {
+    saveNow();
     for (const peer of running) peer.startExit();
     for (const peer of running) peer.finishExit();
   }
@@ -2232,6 +2708,9 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
     #hasEnded = false;
     /** @type {(() => void)[]} */
     #endWaiters = [];
+    /** @type {import('./documents.js').Documents | undefined} */
+    #documents;
+    #onBatch;
     /**
      * @param {string} topic
      * @param {object} options
@@ -2241,7 +2720,7 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
      * @param {() => number} waiting counts the accepted messages that are still waiting in the outbox
      */
     constructor(topic, options, seed, listener, allow, waiting) {
-      super(topic, toJson(options), seed, (heads, bodies) => {
+      const onBatch = (heads, bodies) => {
         for (const entry of unpack(heads, bodies, utf8)) {
           if (entry[0] === "allow") {
             this.allowed(entry[1], allow?.(entry[1]));
@@ -2250,7 +2729,9 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
           this.#entries.push(entry);
           setImmediate(this.#dispatch);
         }
-      }, allow !== void 0);
+      };
+      super(topic, toJson(options), seed, onBatch, allow !== void 0);
+      this.#onBatch = onBatch;
       this.#listener = listener;
       this.#waiting = waiting;
       if (running.size === 0) process.on("exit", exit);
@@ -2271,6 +2752,7 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
       if (this.#hasEnded && this.#calls.size === 0) {
         clearInterval(this.#timer);
         running.delete(this);
+        noteUnsaved(this, false, setImmediate);
         if (running.size === 0) process.off("exit", exit);
         for (const resolve of this.#endWaiters.splice(0)) resolve();
       } else if (this.#isReferenced || this.#calls.size > 0 || this.#endWaiters.length > 0) this.#timer.ref();
@@ -2290,8 +2772,12 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
         throw error;
       }
       if (typeof result === "string") return JSON.parse(result);
+      const isSaving = name === "keep" && SAVING_VERBS.includes(
+        /** @type {string[]} */
+        argument[0]
+      );
       return new Promise((resolve, reject) => {
-        this.#calls.set(number, { resolve, reject, isSending: result });
+        this.#calls.set(number, { resolve, reject, isSending: result, isSaving });
         this.#updateKeepAlive();
       });
     }
@@ -2314,6 +2800,28 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
         this.#updateKeepAlive();
       });
     }
+    /** @param {import('./documents.js').Documents} documents @param {boolean} isUnsaved */
+    noteUnsaved(documents, isUnsaved) {
+      this.#documents = documents;
+      noteUnsaved(this, isUnsaved && running.has(this), setImmediate);
+    }
+    startSaving() {
+      this.#documents?.hurry(false);
+    }
+    /** Answers Rust's questions to the documents without the event loop, and returns how far saving has got. */
+    pollSaving() {
+      this.poll(this.#onBatch);
+      const entries = this.#entries.slice(this.#next);
+      for (const entry of entries.filter(([name, value]) => name === "keep" && value.question)) {
+        entry[0] = "ok";
+        this.#listener("keep", entry[1]);
+      }
+      if (this.#documents?.isSaved) return "saved";
+      const calls = [...this.#calls].filter(([, { isSaving }]) => isSaving);
+      const results = calls.map(([number]) => entries.find((entry) => entry[3] === number));
+      if (results.includes(void 0)) return "saving";
+      return results.length > 0 && results.every((result) => result?.[1] === null) ? "saved" : "failed";
+    }
     /** Waits for what `startExit` began, and warns about messages that may be lost. */
     finishExit() {
       const { isFlushed, heads } = super.finishExit();
@@ -2330,13 +2838,15 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
   }
   return NodePeer2;
 }
-var MAX_INT32;
+var MAX_INT32, SAVING_VERBS;
 var init_node_peer = __esm({
   "peer/js/node-peer.js"() {
     init_batch();
     init_errors();
+    init_node_last_save();
     init_warnings();
     MAX_INT32 = 2 ** 31 - 1;
+    SAVING_VERBS = ["changed", "check", "hurry", "compact", "close"];
   }
 });
 

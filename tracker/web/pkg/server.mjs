@@ -230,7 +230,7 @@ function notRemoved(url, status, answer) {
   if (REFUSAL_CODES.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`);
   const fault = `${url} answered with status ${status} and did not confirm the removal`;
   if (status === 408 || status === 429 || status >= 500) return failure("unavailable", `${fault}. Check the tracker and its proxy, and call remove again.`);
-  return failure("no_removals", `${fault}. Check the option "tracker", upgrade the tracker if it is older than this package, and let a proxy forward that path.`);
+  return failure("no_removals", `${fault}. Check the option "tracker", and let a proxy forward that path.`);
 }
 var Issuer = class {
   /** The private key, in hex. */
@@ -296,6 +296,9 @@ var Issuer = class {
    */
   async remove(options) {
     const { topic, userId } = checkOptions(options, ["topic", "userId"]);
+    if ("topic" in options && topic === void 0) {
+      throw invalid('the option "topic" is undefined, so nobody was removed. Name the room, or pass only userId to remove the user from every room.');
+    }
     if (topic !== void 0) checkText("topic", topic);
     checkId("userId", userId);
     checkUser({ id: userId });

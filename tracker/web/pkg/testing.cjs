@@ -181,6 +181,7 @@ var Response = class {
   constructor(status, bytes) {
     const parts = [bytes];
     this.status = status;
+    this.headers = new Map(status === 401 ? [["easypeers-refusal", "removed"]] : []);
     this.body = { getReader: () => ({ read: async () => ({ value: parts.pop() }) }) };
   }
 };
@@ -201,7 +202,7 @@ async function fetch(address, request) {
 var import_node_fs = require("node:fs");
 
 // tracker/web/pkg/wasm.js
-var Peer = class {
+var Peer = class _Peer {
   __destroy_into_raw() {
     const ptr = this.__wbg_ptr;
     this.__wbg_ptr = 0;
@@ -321,20 +322,28 @@ var Peer = class {
       wasm.__wbindgen_free(deferred3_0, deferred3_1, 1);
     }
   }
+  /**
+   * Lets this new peer deliver the broadcasts that were sent since `old` has left.
+   * @param {Peer} old
+   */
+  takeOver(old) {
+    _assertClass(old, _Peer);
+    wasm.peer_takeOver(this.__wbg_ptr, old.__wbg_ptr);
+  }
 };
 if (Symbol.dispose) Peer.prototype[Symbol.dispose] = Peer.prototype.free;
 function __wbg_get_imports() {
   const import0 = {
     __proto__: null,
-    ____________________________0: function() {
+    ____________________________0: function(arg0) {
+      const ret = BigInt(arg0);
+      return ret;
+    },
+    ____________________________1: function() {
       return handleError(function(arg0) {
         const ret = BigInt(arg0);
         return ret;
       }, arguments);
-    },
-    ____________________________1: function(arg0) {
-      const ret = BigInt(arg0);
-      return ret;
     },
     ____________________________________2: function(arg0, arg1) {
       const ret = arg0 + arg1;
@@ -432,16 +441,16 @@ function __wbg_get_imports() {
         return ret;
       }, arguments);
     },
-    _______________________________o: function(arg0, arg1) {
+    _______________________________o: function(arg0) {
+      const ret = arg0.candidate;
+      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+    },
+    _______________________________p: function(arg0, arg1) {
       const ret = arg1.candidate;
       const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
       const len1 = WASM_VECTOR_LEN;
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
-    },
-    _______________________________p: function(arg0) {
-      const ret = arg0.candidate;
-      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
     _____________________________q: function(arg0) {
       const ret = arg0.channel;
@@ -450,13 +459,13 @@ function __wbg_get_imports() {
     __________________________________r: function(arg0) {
       clearTimeout(arg0);
     },
-    ___________________________s: function() {
+    ___________________________s: function(arg0) {
+      arg0.close();
+    },
+    ___________________________t: function() {
       return handleError(function(arg0) {
         arg0.close();
       }, arguments);
-    },
-    ___________________________t: function(arg0) {
-      arg0.close();
     },
     __________________________u: function(arg0) {
       const ret = arg0.code;
@@ -466,15 +475,15 @@ function __wbg_get_imports() {
       const ret = arg0.createAnswer();
       return ret;
     },
-    _______________________________________w: function(arg0, arg1, arg2, arg3) {
-      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
-      return ret;
-    },
-    _______________________________________x: function() {
+    _______________________________________w: function() {
       return handleError(function(arg0, arg1, arg2, arg3) {
         const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
         return ret;
       }, arguments);
+    },
+    _______________________________________x: function(arg0, arg1, arg2, arg3) {
+      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+      return ret;
     },
     _________________________________y: function(arg0) {
       const ret = arg0.createOffer();
@@ -506,15 +515,15 @@ function __wbg_get_imports() {
       const ret = arg0.getStats();
       return ret;
     },
-    ________________________15: function() {
+    ________________________15: function(arg0, arg1) {
+      const ret = arg0.get(arg1);
+      return ret;
+    },
+    ________________________16: function() {
       return handleError(function(arg0, arg1) {
         const ret = Reflect.get(arg0, arg1);
         return ret;
       }, arguments);
-    },
-    ________________________16: function(arg0, arg1) {
-      const ret = arg0.get(arg1);
-      return ret;
     },
     ___________________________17: function(arg0) {
       const ret = arg0.hidden;
@@ -598,46 +607,46 @@ function __wbg_get_imports() {
       return ret;
     },
     ________________________1m: function() {
-      const ret = new AbortController();
-      return ret;
-    },
-    ________________________1n: function(arg0) {
-      const ret = new Uint8Array(arg0);
-      return ret;
-    },
-    ________________________1o: function() {
-      const ret = new Array();
-      return ret;
-    },
-    ________________________1p: function(arg0, arg1) {
-      const ret = new Error(getStringFromWasm0(arg0, arg1));
-      return ret;
-    },
-    ________________________1q: function() {
-      return handleError(function(arg0) {
-        const ret = new ArrayBuffer(arg0 >>> 0);
-        return ret;
-      }, arguments);
-    },
-    ________________________1r: function() {
       return handleError(function(arg0, arg1) {
         const ret = new URL(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
     },
-    ________________________1s: function() {
+    ________________________1n: function(arg0, arg1) {
+      const ret = new Error(getStringFromWasm0(arg0, arg1));
+      return ret;
+    },
+    ________________________1o: function() {
       const ret = new MessageChannel();
       return ret;
     },
-    ________________________1t: function() {
+    ________________________1p: function(arg0) {
+      const ret = new Uint8Array(arg0);
+      return ret;
+    },
+    ________________________1q: function() {
       const ret = new Object();
       return ret;
     },
-    ________________________1u: function() {
+    ________________________1r: function() {
+      const ret = new Array();
+      return ret;
+    },
+    ________________________1s: function() {
+      return handleError(function(arg0) {
+        const ret = new ArrayBuffer(arg0 >>> 0);
+        return ret;
+      }, arguments);
+    },
+    ________________________1t: function() {
       return handleError(function(arg0, arg1) {
         const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
+    },
+    ________________________1u: function() {
+      const ret = new AbortController();
+      return ret;
     },
     ___________________________________1v: function(arg0, arg1) {
       const ret = new Uint8Array(getArrayU8FromWasm0(arg0, arg1));
@@ -650,7 +659,7 @@ function __wbg_get_imports() {
           const a = state0.a;
           state0.a = 0;
           try {
-            return wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(a, state0.b, arg02, arg12);
+            return wasm_bindgen__convert__closures_____invoke__h4e6b7395b803849f(a, state0.b, arg02, arg12);
           } finally {
             state0.a = a;
           }
@@ -678,11 +687,11 @@ function __wbg_get_imports() {
       }, arguments);
     },
     ________________________20: function() {
-      const ret = Date.now();
+      const ret = performance.now();
       return ret;
     },
     ________________________21: function() {
-      const ret = performance.now();
+      const ret = Date.now();
       return ret;
     },
     _______________________22: function(arg0, arg1) {
@@ -716,11 +725,11 @@ function __wbg_get_imports() {
     },
     _______________________________2a: function(arg0) {
       const ret = arg0.readyState;
-      return ret;
+      return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
     },
     _______________________________2b: function(arg0) {
       const ret = arg0.readyState;
-      return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
+      return ret;
     },
     ___________________________2c: function(arg0, arg1) {
       const ret = arg1.reason;
@@ -742,12 +751,12 @@ function __wbg_get_imports() {
     },
     _________________________2f: function() {
       return handleError(function(arg0, arg1, arg2) {
-        arg0.send(getStringFromWasm0(arg1, arg2));
+        arg0.send(getArrayU8FromWasm0(arg1, arg2));
       }, arguments);
     },
     _________________________2g: function() {
       return handleError(function(arg0, arg1, arg2) {
-        arg0.send(getArrayU8FromWasm0(arg1, arg2));
+        arg0.send(getStringFromWasm0(arg1, arg2));
       }, arguments);
     },
     _________________________2h: function() {
@@ -773,20 +782,20 @@ function __wbg_get_imports() {
         return ret;
       }, arguments);
     },
-    ___________________________________2m: function(arg0, arg1) {
-      arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
+    ________________________2m: function(arg0, arg1, arg2) {
+      arg0.set(getArrayU8FromWasm0(arg1, arg2));
     },
     ___________________________________2n: function(arg0, arg1) {
+      arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
+    },
+    ___________________________________2o: function(arg0, arg1) {
       arg0.binaryType = __wbindgen_enum_BinaryType[arg1];
     },
-    ___________________________________________________2o: function(arg0, arg1) {
+    ___________________________________________________2p: function(arg0, arg1) {
       arg0.bufferedAmountLowThreshold = arg1 >>> 0;
     },
-    ___________________________________2p: function(arg0, arg1, arg2) {
+    ___________________________________2q: function(arg0, arg1, arg2) {
       arg0.credential = getStringFromWasm0(arg1, arg2);
-    },
-    ________________________2q: function(arg0, arg1, arg2) {
-      arg0.set(getArrayU8FromWasm0(arg1, arg2));
     },
     _____________________________2r: function(arg0, arg1, arg2) {
       arg0.hash = getStringFromWasm0(arg1, arg2);
@@ -864,12 +873,12 @@ function __wbg_get_imports() {
       const ret = typeof document === "undefined" ? void 0 : document;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    ________________________________________________3g: function() {
-      const ret = typeof globalThis === "undefined" ? void 0 : globalThis;
+    ___________________________________________3g: function() {
+      const ret = typeof global === "undefined" ? void 0 : global;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    ___________________________________________3h: function() {
-      const ret = typeof global === "undefined" ? void 0 : global;
+    ________________________________________________3h: function() {
+      const ret = typeof globalThis === "undefined" ? void 0 : globalThis;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
     _________________________________________3i: function() {
@@ -914,23 +923,23 @@ function __wbg_get_imports() {
       console.warn(getStringFromWasm0(arg0, arg1));
     },
     __wbindgen_generic_0000000000000001: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hf1a8dafb73927e58);
       return ret;
     },
     __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182);
       return ret;
     },
     __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_7);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_8);
       return ret;
     },
     __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_9);
       return ret;
     },
     __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hcb7a98d72057a041);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h5f3f0c6da2df2ee5);
       return ret;
     },
     __wbindgen_generic_0000000000000006: function(arg0) {
@@ -955,26 +964,26 @@ function __wbg_get_imports() {
     "./wasm_bg.js": import0
   };
 }
-function wasm_bindgen__convert__closures_____invoke__hcb7a98d72057a041(arg0, arg1) {
-  wasm.wasm_bindgen__convert__closures_____invoke__hcb7a98d72057a041(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h5f3f0c6da2df2ee5(arg0, arg1) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h5f3f0c6da2df2ee5(arg0, arg1);
 }
-function wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_7(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_8(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_8(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_9(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_9(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2) {
-  const ret = wasm.wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__hf1a8dafb73927e58(arg0, arg1, arg2) {
+  const ret = wasm.wasm_bindgen__convert__closures_____invoke__hf1a8dafb73927e58(arg0, arg1, arg2);
   if (ret[1]) {
     throw takeFromExternrefTable0(ret[0]);
   }
 }
-function wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(arg0, arg1, arg2, arg3) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(arg0, arg1, arg2, arg3);
+function wasm_bindgen__convert__closures_____invoke__h4e6b7395b803849f(arg0, arg1, arg2, arg3) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h4e6b7395b803849f(arg0, arg1, arg2, arg3);
 }
 var __wbindgen_enum_BinaryType = ["blob", "arraybuffer"];
 var __wbindgen_enum_RtcDataChannelState = ["connecting", "open", "closing", "closed"];
@@ -989,6 +998,11 @@ function addToExternrefTable0(obj) {
   const idx = wasm.__externref_table_alloc();
   wasm.__wbindgen_externrefs.set(idx, obj);
   return idx;
+}
+function _assertClass(instance, klass) {
+  if (!(instance instanceof klass)) {
+    throw new Error(`expected instance of ${klass.name}`);
+  }
 }
 var CLOSURE_DTORS = typeof FinalizationRegistry === "undefined" ? { register: () => {
 }, unregister: () => {
@@ -1006,6 +1020,22 @@ function getDataViewMemory0() {
 }
 function getStringFromWasm0(ptr, len) {
   ptr = ptr >>> 0;
+  if (len <= 12) {
+    const mem = getUint8ArrayMemory0();
+    const end = ptr + len;
+    let str = "";
+    let i = ptr;
+    for (; i + 4 <= end; i += 4) {
+      const a = mem[i], b = mem[i + 1], c = mem[i + 2], d = mem[i + 3];
+      if ((a | b | c | d) > 127) break;
+      str += String.fromCharCode(a, b, c, d);
+    }
+    for (; i < end; i++) {
+      if (mem[i] > 127) break;
+      str += String.fromCharCode(mem[i]);
+    }
+    if (i === end) return str;
+  }
   return decodeText(getUint8ArrayMemory0().subarray(ptr, ptr + len));
 }
 var cachedUint8ArrayMemory0 = null;
@@ -1021,6 +1051,7 @@ function handleError(f, args) {
   } catch (e) {
     const idx = addToExternrefTable0(e);
     wasm.__wbindgen_exn_store(idx);
+    return null;
   }
 }
 function isLikeNone(x) {
@@ -1178,12 +1209,72 @@ function warn(text) {
 }
 var counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
+// peer/js/node-last-save.js
+var SAVE_TIMEOUT_MS = 5e3;
+var POLL_INTERVAL_MS = 2;
+var SIGNALS = (
+  /** @type {const} */
+  ["SIGINT", "SIGTERM"]
+);
+var unsaved = /* @__PURE__ */ new Set();
+var isListening = false;
+var justRemoved = /* @__PURE__ */ new Set();
+function noteUnsaved(peer, isUnsaved, setImmediate) {
+  if (isUnsaved) {
+    unsaved.add(peer);
+    listen(true);
+  } else if (unsaved.delete(peer)) {
+    setImmediate(() => setImmediate(() => listen(unsaved.size > 0)));
+  }
+}
+function listen(isWanted) {
+  if (isWanted === isListening) return;
+  isListening = isWanted;
+  process[isWanted ? "on" : "off"]("removeListener", onRemoved);
+  for (const signal of SIGNALS) process[isWanted ? "prependListener" : "off"](signal, onSignal);
+}
+function onRemoved(event) {
+  if (!SIGNALS.includes(event)) return;
+  justRemoved.add(event);
+  queueMicrotask(() => justRemoved.clear());
+}
+function listenAfterOthers(signal) {
+  const listenIfLast = () => {
+    if (process.listenerCount(signal) === 0) listen(unsaved.size > 0);
+  };
+  process.on("removeListener", listenIfLast);
+  queueMicrotask(() => {
+    process.off("removeListener", listenIfLast);
+    listen(unsaved.size > 0);
+  });
+}
+function onSignal(signal) {
+  if (justRemoved.has(signal) && process.listenerCount(signal) === 1) return;
+  listen(false);
+  if (process.listenerCount(signal) > 0) return listenAfterOthers(signal);
+  saveNow();
+  process.kill(process.pid, signal);
+}
+function saveNow() {
+  const [peers, end] = [[...unsaved], performance.now() + SAVE_TIMEOUT_MS];
+  for (const peer of peers) peer.startSaving();
+  const poll = () => peers.map((peer) => peer.pollSaving());
+  let results = poll();
+  for (let left = SAVE_TIMEOUT_MS / POLL_INTERVAL_MS; left > 0 && results.includes("saving") && performance.now() < end; left--) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_INTERVAL_MS);
+    results = poll();
+  }
+  if (results.some((result) => result !== "saved")) warn("the process ends, and the last changes to a kept document could not be saved.");
+}
+
 // peer/js/node-peer.js
 var MAX_INT32 = 2 ** 31 - 1;
+var SAVING_VERBS = ["changed", "check", "hurry", "compact", "close"];
 function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDecoder: TextDecoder2 }) {
   const utf8 = new TextDecoder2("utf-8", { ignoreBOM: true });
   const running = /* @__PURE__ */ new Set();
   function exit() {
+    saveNow();
     for (const peer of running) peer.startExit();
     for (const peer of running) peer.finishExit();
   }
@@ -1209,6 +1300,9 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
     #hasEnded = false;
     /** @type {(() => void)[]} */
     #endWaiters = [];
+    /** @type {import('./documents.js').Documents | undefined} */
+    #documents;
+    #onBatch;
     /**
      * @param {string} topic
      * @param {object} options
@@ -1218,7 +1312,7 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
      * @param {() => number} waiting counts the accepted messages that are still waiting in the outbox
      */
     constructor(topic, options, seed, listener, allow, waiting) {
-      super(topic, toJson(options), seed, (heads, bodies) => {
+      const onBatch = (heads, bodies) => {
         for (const entry of unpack(heads, bodies, utf8)) {
           if (entry[0] === "allow") {
             this.allowed(entry[1], allow?.(entry[1]));
@@ -1227,7 +1321,9 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
           this.#entries.push(entry);
           setImmediate(this.#dispatch);
         }
-      }, allow !== void 0);
+      };
+      super(topic, toJson(options), seed, onBatch, allow !== void 0);
+      this.#onBatch = onBatch;
       this.#listener = listener;
       this.#waiting = waiting;
       if (running.size === 0) process.on("exit", exit);
@@ -1248,6 +1344,7 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
       if (this.#hasEnded && this.#calls.size === 0) {
         clearInterval(this.#timer);
         running.delete(this);
+        noteUnsaved(this, false, setImmediate);
         if (running.size === 0) process.off("exit", exit);
         for (const resolve of this.#endWaiters.splice(0)) resolve();
       } else if (this.#isReferenced || this.#calls.size > 0 || this.#endWaiters.length > 0) this.#timer.ref();
@@ -1267,8 +1364,12 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
         throw error;
       }
       if (typeof result === "string") return JSON.parse(result);
+      const isSaving = name === "keep" && SAVING_VERBS.includes(
+        /** @type {string[]} */
+        argument[0]
+      );
       return new Promise((resolve, reject) => {
-        this.#calls.set(number, { resolve, reject, isSending: result });
+        this.#calls.set(number, { resolve, reject, isSending: result, isSaving });
         this.#updateKeepAlive();
       });
     }
@@ -1290,6 +1391,28 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
         this.#endWaiters.push(() => resolve(void 0));
         this.#updateKeepAlive();
       });
+    }
+    /** @param {import('./documents.js').Documents} documents @param {boolean} isUnsaved */
+    noteUnsaved(documents, isUnsaved) {
+      this.#documents = documents;
+      noteUnsaved(this, isUnsaved && running.has(this), setImmediate);
+    }
+    startSaving() {
+      this.#documents?.hurry(false);
+    }
+    /** Answers Rust's questions to the documents without the event loop, and returns how far saving has got. */
+    pollSaving() {
+      this.poll(this.#onBatch);
+      const entries = this.#entries.slice(this.#next);
+      for (const entry of entries.filter(([name, value]) => name === "keep" && value.question)) {
+        entry[0] = "ok";
+        this.#listener("keep", entry[1]);
+      }
+      if (this.#documents?.isSaved) return "saved";
+      const calls = [...this.#calls].filter(([, { isSaving }]) => isSaving);
+      const results = calls.map(([number]) => entries.find((entry) => entry[3] === number));
+      if (results.includes(void 0)) return "saving";
+      return results.length > 0 && results.every((result) => result?.[1] === null) ? "saved" : "failed";
     }
     /** Waits for what `startExit` began, and warns about messages that may be lost. */
     finishExit() {
@@ -1380,7 +1503,7 @@ var Tracker = class {
     if (answer2) return send(others.find((other) => other.id === message.to_peer_id), { ...from, offer_id, answer: answer2 });
     const stays = message.event !== "stopped";
     if (stays && others.some((other) => other.id === id)) {
-      return send(client, { action, info_hash: swarm, "failure reason": "peer_id is in use by another connection" });
+      return send(client, { action, info_hash: swarm, "failure reason": "peer_id is in use by another connection", code: "peer_id_in_use" });
     }
     Object.assign(client, { id, swarm: stays ? swarm : void 0 });
     send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: TRACKER_NAME });
@@ -1568,6 +1691,9 @@ var TestPeer = class extends nodePeer(
     return name === "close" ? result.finally(() => {
       this.isOpen = false;
     }) : result;
+  }
+  /** A test network's store ends with the process, so there is nothing to save then. */
+  noteUnsaved() {
   }
   /** Makes the peer leave because its network is closing, and waits for its last events. */
   async end() {

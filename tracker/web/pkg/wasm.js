@@ -114,19 +114,27 @@ export class Peer {
             wasm.__wbindgen_free(deferred3_0, deferred3_1, 1);
         }
     }
+    /**
+     * Lets this new peer deliver the broadcasts that were sent since `old` has left.
+     * @param {Peer} old
+     */
+    takeOver(old) {
+        _assertClass(old, Peer);
+        wasm.peer_takeOver(this.__wbg_ptr, old.__wbg_ptr);
+    }
 }
 if (Symbol.dispose) Peer.prototype[Symbol.dispose] = Peer.prototype.free;
 function __wbg_get_imports() {
     const import0 = {
         __proto__: null,
-        ____________________________0: function() { return handleError(function (arg0) {
-            const ret = BigInt(arg0);
-            return ret;
-        }, arguments); },
-        ____________________________1: function(arg0) {
+        ____________________________0: function(arg0) {
             const ret = BigInt(arg0);
             return ret;
         },
+        ____________________________1: function() { return handleError(function (arg0) {
+            const ret = BigInt(arg0);
+            return ret;
+        }, arguments); },
         ____________________________________2: function(arg0, arg1) {
             const ret = arg0 + arg1;
             return ret;
@@ -217,16 +225,16 @@ function __wbg_get_imports() {
             const ret = arg0.call(arg1, arg2);
             return ret;
         }, arguments); },
-        _______________________________o: function(arg0, arg1) {
+        _______________________________o: function(arg0) {
+            const ret = arg0.candidate;
+            return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+        },
+        _______________________________p: function(arg0, arg1) {
             const ret = arg1.candidate;
             const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
             const len1 = WASM_VECTOR_LEN;
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
-        },
-        _______________________________p: function(arg0) {
-            const ret = arg0.candidate;
-            return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
         _____________________________q: function(arg0) {
             const ret = arg0.channel;
@@ -235,12 +243,12 @@ function __wbg_get_imports() {
         __________________________________r: function(arg0) {
             clearTimeout(arg0);
         },
-        ___________________________s: function() { return handleError(function (arg0) {
-            arg0.close();
-        }, arguments); },
-        ___________________________t: function(arg0) {
+        ___________________________s: function(arg0) {
             arg0.close();
         },
+        ___________________________t: function() { return handleError(function (arg0) {
+            arg0.close();
+        }, arguments); },
         __________________________u: function(arg0) {
             const ret = arg0.code;
             return ret;
@@ -249,14 +257,14 @@ function __wbg_get_imports() {
             const ret = arg0.createAnswer();
             return ret;
         },
-        _______________________________________w: function(arg0, arg1, arg2, arg3) {
-            const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
-            return ret;
-        },
-        _______________________________________x: function() { return handleError(function (arg0, arg1, arg2, arg3) {
+        _______________________________________w: function() { return handleError(function (arg0, arg1, arg2, arg3) {
             const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
             return ret;
         }, arguments); },
+        _______________________________________x: function(arg0, arg1, arg2, arg3) {
+            const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+            return ret;
+        },
         _________________________________y: function(arg0) {
             const ret = arg0.createOffer();
             return ret;
@@ -283,14 +291,14 @@ function __wbg_get_imports() {
             const ret = arg0.getStats();
             return ret;
         },
-        ________________________15: function() { return handleError(function (arg0, arg1) {
-            const ret = Reflect.get(arg0, arg1);
-            return ret;
-        }, arguments); },
-        ________________________16: function(arg0, arg1) {
+        ________________________15: function(arg0, arg1) {
             const ret = arg0.get(arg1);
             return ret;
         },
+        ________________________16: function() { return handleError(function (arg0, arg1) {
+            const ret = Reflect.get(arg0, arg1);
+            return ret;
+        }, arguments); },
         ___________________________17: function(arg0) {
             const ret = arg0.hidden;
             return ret;
@@ -372,42 +380,42 @@ function __wbg_get_imports() {
             const ret = arg0.name;
             return ret;
         },
-        ________________________1m: function() {
-            const ret = new AbortController();
-            return ret;
-        },
-        ________________________1n: function(arg0) {
-            const ret = new Uint8Array(arg0);
-            return ret;
-        },
-        ________________________1o: function() {
-            const ret = new Array();
-            return ret;
-        },
-        ________________________1p: function(arg0, arg1) {
-            const ret = new Error(getStringFromWasm0(arg0, arg1));
-            return ret;
-        },
-        ________________________1q: function() { return handleError(function (arg0) {
-            const ret = new ArrayBuffer(arg0 >>> 0);
-            return ret;
-        }, arguments); },
-        ________________________1r: function() { return handleError(function (arg0, arg1) {
+        ________________________1m: function() { return handleError(function (arg0, arg1) {
             const ret = new URL(getStringFromWasm0(arg0, arg1));
             return ret;
         }, arguments); },
-        ________________________1s: function() {
+        ________________________1n: function(arg0, arg1) {
+            const ret = new Error(getStringFromWasm0(arg0, arg1));
+            return ret;
+        },
+        ________________________1o: function() {
             const ret = new MessageChannel();
             return ret;
         },
-        ________________________1t: function() {
+        ________________________1p: function(arg0) {
+            const ret = new Uint8Array(arg0);
+            return ret;
+        },
+        ________________________1q: function() {
             const ret = new Object();
             return ret;
         },
-        ________________________1u: function() { return handleError(function (arg0, arg1) {
+        ________________________1r: function() {
+            const ret = new Array();
+            return ret;
+        },
+        ________________________1s: function() { return handleError(function (arg0) {
+            const ret = new ArrayBuffer(arg0 >>> 0);
+            return ret;
+        }, arguments); },
+        ________________________1t: function() { return handleError(function (arg0, arg1) {
             const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
             return ret;
         }, arguments); },
+        ________________________1u: function() {
+            const ret = new AbortController();
+            return ret;
+        },
         ___________________________________1v: function(arg0, arg1) {
             const ret = new Uint8Array(getArrayU8FromWasm0(arg0, arg1));
             return ret;
@@ -419,7 +427,7 @@ function __wbg_get_imports() {
                     const a = state0.a;
                     state0.a = 0;
                     try {
-                        return wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(a, state0.b, arg0, arg1);
+                        return wasm_bindgen__convert__closures_____invoke__h4e6b7395b803849f(a, state0.b, arg0, arg1);
                     } finally {
                         state0.a = a;
                     }
@@ -443,11 +451,11 @@ function __wbg_get_imports() {
             return ret;
         }, arguments); },
         ________________________20: function() {
-            const ret = Date.now();
+            const ret = performance.now();
             return ret;
         },
         ________________________21: function() {
-            const ret = performance.now();
+            const ret = Date.now();
             return ret;
         },
         _______________________22: function(arg0, arg1) {
@@ -481,11 +489,11 @@ function __wbg_get_imports() {
         },
         _______________________________2a: function(arg0) {
             const ret = arg0.readyState;
-            return ret;
+            return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
         },
         _______________________________2b: function(arg0) {
             const ret = arg0.readyState;
-            return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
+            return ret;
         },
         ___________________________2c: function(arg0, arg1) {
             const ret = arg1.reason;
@@ -506,10 +514,10 @@ function __wbg_get_imports() {
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
         },
         _________________________2f: function() { return handleError(function (arg0, arg1, arg2) {
-            arg0.send(getStringFromWasm0(arg1, arg2));
+            arg0.send(getArrayU8FromWasm0(arg1, arg2));
         }, arguments); },
         _________________________2g: function() { return handleError(function (arg0, arg1, arg2) {
-            arg0.send(getArrayU8FromWasm0(arg1, arg2));
+            arg0.send(getStringFromWasm0(arg1, arg2));
         }, arguments); },
         _________________________2h: function() { return handleError(function (arg0, arg1, arg2) {
             arg0.send(getArrayU8FromWasm0(arg1, arg2));
@@ -530,20 +538,20 @@ function __wbg_get_imports() {
             const ret = Reflect.set(arg0, arg1, arg2);
             return ret;
         }, arguments); },
-        ___________________________________2m: function(arg0, arg1) {
-            arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
+        ________________________2m: function(arg0, arg1, arg2) {
+            arg0.set(getArrayU8FromWasm0(arg1, arg2));
         },
         ___________________________________2n: function(arg0, arg1) {
+            arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
+        },
+        ___________________________________2o: function(arg0, arg1) {
             arg0.binaryType = __wbindgen_enum_BinaryType[arg1];
         },
-        ___________________________________________________2o: function(arg0, arg1) {
+        ___________________________________________________2p: function(arg0, arg1) {
             arg0.bufferedAmountLowThreshold = arg1 >>> 0;
         },
-        ___________________________________2p: function(arg0, arg1, arg2) {
+        ___________________________________2q: function(arg0, arg1, arg2) {
             arg0.credential = getStringFromWasm0(arg1, arg2);
-        },
-        ________________________2q: function(arg0, arg1, arg2) {
-            arg0.set(getArrayU8FromWasm0(arg1, arg2));
         },
         _____________________________2r: function(arg0, arg1, arg2) {
             arg0.hash = getStringFromWasm0(arg1, arg2);
@@ -621,12 +629,12 @@ function __wbg_get_imports() {
             const ret = typeof document === 'undefined' ? undefined : document;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        ________________________________________________3g: function() {
-            const ret = typeof globalThis === 'undefined' ? undefined : globalThis;
+        ___________________________________________3g: function() {
+            const ret = typeof global === 'undefined' ? undefined : global;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        ___________________________________________3h: function() {
-            const ret = typeof global === 'undefined' ? undefined : global;
+        ________________________________________________3h: function() {
+            const ret = typeof globalThis === 'undefined' ? undefined : globalThis;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
         _________________________________________3i: function() {
@@ -669,28 +677,28 @@ function __wbg_get_imports() {
             console.warn(getStringFromWasm0(arg0, arg1));
         },
         __wbindgen_generic_0000000000000001: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 116, ret: Result(Unit), inner_ret: Some(Result(Unit)) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 126, ret: Result(Unit), inner_ret: Some(Result(Unit)) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hf1a8dafb73927e58);
             return ret;
         },
         __wbindgen_generic_0000000000000002: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182);
             return ret;
         },
         __wbindgen_generic_0000000000000003: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_7);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_8);
             return ret;
         },
         __wbindgen_generic_0000000000000004: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_8);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_9);
             return ret;
         },
         __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 19, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hcb7a98d72057a041);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 17, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h5f3f0c6da2df2ee5);
             return ret;
         },
         __wbindgen_generic_0000000000000006: function(arg0) {
@@ -718,31 +726,31 @@ function __wbg_get_imports() {
     };
 }
 
-function wasm_bindgen__convert__closures_____invoke__hcb7a98d72057a041(arg0, arg1) {
-    wasm.wasm_bindgen__convert__closures_____invoke__hcb7a98d72057a041(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h5f3f0c6da2df2ee5(arg0, arg1) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h5f3f0c6da2df2ee5(arg0, arg1);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_7(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_8(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_8(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_8(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h7e7a920e30975e61_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_9(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h0b112fd2d5ce3182_9(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2) {
-    const ret = wasm.wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__hf1a8dafb73927e58(arg0, arg1, arg2) {
+    const ret = wasm.wasm_bindgen__convert__closures_____invoke__hf1a8dafb73927e58(arg0, arg1, arg2);
     if (ret[1]) {
         throw takeFromExternrefTable0(ret[0]);
     }
 }
 
-function wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(arg0, arg1, arg2, arg3) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(arg0, arg1, arg2, arg3);
+function wasm_bindgen__convert__closures_____invoke__h4e6b7395b803849f(arg0, arg1, arg2, arg3) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h4e6b7395b803849f(arg0, arg1, arg2, arg3);
 }
 
 
@@ -772,6 +780,12 @@ function addToExternrefTable0(obj) {
     return idx;
 }
 
+function _assertClass(instance, klass) {
+    if (!(instance instanceof klass)) {
+        throw new Error(`expected instance of ${klass.name}`);
+    }
+}
+
 const CLOSURE_DTORS = (typeof FinalizationRegistry === 'undefined')
     ? { register: () => {}, unregister: () => {} }
     : new FinalizationRegistry(state => wasm.__wbindgen_destroy_closure(state.a, state.b));
@@ -791,6 +805,22 @@ function getDataViewMemory0() {
 
 function getStringFromWasm0(ptr, len) {
     ptr = ptr >>> 0;
+    if (len <= 12) {
+        const mem = getUint8ArrayMemory0();
+        const end = ptr + len;
+        let str = '';
+        let i = ptr;
+        for (; i + 4 <= end; i += 4) {
+            const a = mem[i], b = mem[i + 1], c = mem[i + 2], d = mem[i + 3];
+            if ((a | b | c | d) > 0x7F) break;
+            str += String.fromCharCode(a, b, c, d);
+        }
+        for (; i < end; i++) {
+            if (mem[i] > 0x7F) break;
+            str += String.fromCharCode(mem[i]);
+        }
+        if (i === end) return str;
+    }
     return decodeText(getUint8ArrayMemory0().subarray(ptr, ptr + len));
 }
 
@@ -808,6 +838,7 @@ function handleError(f, args) {
     } catch (e) {
         const idx = addToExternrefTable0(e);
         wasm.__wbindgen_exn_store(idx);
+        return null;
     }
 }
 

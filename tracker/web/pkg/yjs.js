@@ -1,7 +1,7 @@
 // peer/js/yjs.js
 import Easypeers from "easypeers";
 import { Awareness } from "y-protocols/awareness";
-import { snapshot as snapshot3 } from "yjs";
+import { applyUpdate as applyUpdate4, snapshot as snapshot3 } from "yjs";
 
 // peer/js/health.js
 var HEALTH = /* @__PURE__ */ Symbol.for("easypeers health");
@@ -24,19 +24,69 @@ function createHealth(isLoaded) {
   return health;
 }
 
+// peer/js/yjs-deleted.js
+import * as Y from "yjs";
+var PURGE_DELAY_MS = 5e3;
+var OTHERS_PURGE_DELAY_MS = 6e4;
+var MIN_PURGE_INTERVAL_MS = 6e4;
+var PURGE_BYTES_PER_MS = 2;
+var hasDeletedContent = (doc) => [...doc.store.clients.values()].some((structs) => structs.some((struct) => struct.deleted && struct instanceof Y.Item && !(struct.content instanceof Y.ContentDeleted)));
+function copyOf(doc, gc = doc.gc) {
+  const copy = new Y.Doc({ gc });
+  Y.applyUpdate(copy, Y.encodeStateAsUpdate(doc));
+  return copy;
+}
+var updateFor = (doc, vector) => Y.encodeStateAsUpdate(doc.gc && hasDeletedContent(doc) ? copyOf(doc) : doc, vector);
+var PurgeTimer = class {
+  /** Whether this member is responsible for a purge that is still to come. */
+  isOwed = false;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  #notBefore = 0;
+  #hasLoaded = false;
+  #purge;
+  /** @param {() => void} purge */
+  constructor(purge) {
+    this.#purge = purge;
+  }
+  /** Schedules a purge, or postpones it until editing pauses. @param {boolean} isOurs */
+  onDeletion(isOurs) {
+    this.isOwed ||= isOurs;
+    const delay = this.isOwed ? PURGE_DELAY_MS : OTHERS_PURGE_DELAY_MS * (1 + Math.random());
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(this.#purge, Math.max(delay, this.#notBefore - performance.now()));
+  }
+  /**
+   * Call this when the whole log has been loaded. Except for the first time, that is part of a purge, or follows a snapshot.
+   * @param {boolean} needsPurge
+   * @param {number} bytes the size of the log
+   */
+  onLoad(needsPurge, bytes) {
+    const isFirst = !this.#hasLoaded;
+    this.#hasLoaded = true;
+    if (!isFirst) this.#notBefore = performance.now() + MIN_PURGE_INTERVAL_MS + bytes / PURGE_BYTES_PER_MS;
+    if (needsPurge) this.onDeletion(isFirst);
+    else this.stop();
+  }
+  stop() {
+    clearTimeout(this.#timer);
+    this.isOwed = false;
+  }
+};
+
 // peer/js/yjs-log.js
-import * as Y2 from "yjs";
+import * as Y3 from "yjs";
 
 // peer/js/yjs-merge.js
-import * as Y from "yjs";
+import * as Y2 from "yjs";
 function merge(updates) {
   const half = updates.length >> 1;
-  return Y.mergeUpdates(updates.length <= 16 ? updates : [merge(updates.slice(0, half)), merge(updates.slice(half))]);
+  return Y2.mergeUpdates(updates.length <= 16 ? updates : [merge(updates.slice(0, half)), merge(updates.slice(half))]);
 }
 function applying(doc, origin, onObserverError, work) {
   let isApplied = false;
   try {
-    Y.transact(doc, () => {
+    Y2.transact(doc, () => {
       work();
       isApplied = true;
     }, origin, false);
@@ -81,10 +131,16 @@ var YjsLog = class {
   #sent = NOTHING;
   /** Whether records from the log are being applied, whose updates need no saving. */
   #isMerging = false;
+  /** Whether those records are the whole log. */
+  #isLoading = false;
   #isClosed = false;
   #hasGained = false;
   /** The number of calls of `compact` that are in progress. */
   #compactions = 0;
+  /** Removes deleted content from the log. Only a writer has one, and only if the document does not keep its history. @type {PurgeTimer | undefined} */
+  #purges;
+  /** The source of snapshots after `close`, so that they contain no later edit. @type {Y.Doc | undefined} */
+  #final;
   #kept;
   #canWrite;
   #onUpdate;
@@ -102,7 +158,10 @@ var YjsLog = class {
     this.#onObserverError = onObserverError;
     this.#doc = doc;
     this.#origin = origin;
-    this.#onUpdate = (update, from) => {
+    if (canWrite && doc.gc) this.#purges = new PurgeTimer(() => kept.compact().catch(() => {
+    }));
+    this.#onUpdate = (update, from, _doc, { deleteSet }) => {
+      if (deleteSet.clients.size > 0 && !this.#isLoading) this.#purges?.onDeletion(from !== origin);
       this.#hasGained ||= from === origin && this.#isMerging;
       if (from === origin ? this.#isMerging : !canWrite) return;
       if (this.#isClosed) return from === origin || kept.changed();
@@ -113,19 +172,36 @@ var YjsLog = class {
     doc.on("update", this.#onUpdate);
     if (canWrite && doc.store.clients.size > 0) kept.changed();
   }
-  /** Stops saving. Later edits only make `saved` false. */
+  /** Saves the last changes, and resolves to whether that has worked. Later edits only make `saved` false. */
   close() {
     this.#isClosed = true;
+    const needsPurge = !!this.#purges?.isOwed;
+    this.#purges?.stop();
+    this.#purges = void 0;
+    if (needsPurge) this.#final = copyOf(this.#doc);
+    return this.#kept.close(needsPurge);
   }
   /** Stops listening to the document. */
   forget() {
     this.#doc.off("update", this.#onUpdate);
+  }
+  /** Finishes closing with a copy of the document, so that nothing later reaches the store. @param {Y.Doc} copy */
+  useCopy(copy) {
+    this.#doc = copy;
   }
   /** Whether loading from the log has changed the document since the last call. */
   takeGain() {
     const hasGained = this.#hasGained;
     this.#hasGained = false;
     return hasGained;
+  }
+  /** Returns an update with everything that the log is not known to have. */
+  lacking() {
+    return Y3.encodeStateAsUpdate(this.#doc, Y3.encodeStateVector(this.#clocks));
+  }
+  /** Applies the edits that an earlier visit could not save. They are sent and saved like local ones. @param {Uint8Array} update */
+  restore(update) {
+    applying(this.#doc, this, this.#onObserverError, () => Y3.applyUpdate(this.#doc, update, this));
   }
   /** Whether the log has all that the document had at this snapshot. @param {Y.Snapshot} snapshot */
   has({ sv, ds }) {
@@ -148,7 +224,7 @@ var YjsLog = class {
   answer(question, data) {
     if (question === "load" || question === "merge") return this.#merge(split(data), question === "load");
     if (question === "unsaved") return this.#unsaved(data[0] === 1);
-    if (question === "snapshot") return Y2.encodeStateAsUpdate(this.#garbageCollectedCopy());
+    if (question === "snapshot") return Y3.encodeStateAsUpdate(this.#final ?? this.#garbageCollectedCopy());
     if (this.#sent !== NOTHING) this.#markSaved([this.#sent]);
     this.#sent = NOTHING;
     return NOTHING;
@@ -165,36 +241,53 @@ var YjsLog = class {
     const taken = new Uint8Array(records.length);
     if (isWhole) [this.#clocks, this.#deletions, this.#updates, this.#sent] = [/* @__PURE__ */ new Map(), /* @__PURE__ */ new Map(), [], NOTHING];
     this.#isMerging = true;
+    this.#isLoading = isWhole;
+    let logHasDeletedContent = false;
     try {
       applying(doc, this.#origin, this.#onObserverError, () => {
         for (const [at, record] of records.entries()) {
           try {
-            Y2.applyUpdate(doc, record, this.#origin);
+            Y3.applyUpdate(doc, record, this.#origin);
+            if (this.#final) Y3.applyUpdate(this.#final, record);
             taken[at] = 1;
           } catch {
           }
         }
-        if (!isWhole || !wasEmpty) return this.#markSaved(records.filter((_, at) => taken[at]));
-        const { sv, ds } = Y2.snapshot(doc);
-        this.#clocks = sv;
-        this.#deletions = ds.clients;
+        const readable = records.filter((_, at) => taken[at]);
+        if (isWhole && wasEmpty) {
+          const { sv, ds } = Y3.snapshot(doc);
+          this.#clocks = sv;
+          this.#deletions = ds.clients;
+          logHasDeletedContent = hasDeletedContent(doc);
+        } else if (isWhole) {
+          this.#markSaved(readable.slice(0, 1));
+          const before = sizeOf(this.#deletions);
+          this.#markSaved(readable.slice(1));
+          logHasDeletedContent = sizeOf(this.#deletions) > before;
+        } else {
+          this.#markSaved(readable);
+        }
       });
     } finally {
-      this.#isMerging = false;
+      this.#isMerging = this.#isLoading = false;
     }
-    if (hadGap || isWhole && !wasEmpty) this.#updates.push(Y2.encodeStateAsUpdate(doc, Y2.encodeStateVector(this.#clocks)));
+    if (isWhole && this.#purges) {
+      const hasUnsavedDeletions = !this.has({ sv: /* @__PURE__ */ new Map(), ds: Y3.snapshot(doc).ds });
+      this.#purges.onLoad(logHasDeletedContent || hasUnsavedDeletions, records.reduce((sum, { length }) => sum + length, 0));
+    }
+    if (hadGap || isWhole && !wasEmpty) this.#updates.push(this.lacking());
     return taken;
   }
   /** Records that the log contains these updates. @param {Uint8Array[]} updates */
   #markSaved(updates) {
     const deletions = [this.#deletions];
     for (const update of updates) {
-      const { structs, ds } = Y2.decodeUpdate(update);
+      const { structs, ds } = Y3.decodeUpdate(update);
       deletions.push(ds.clients);
       for (const struct of structs) {
         const { id: { client, clock }, length } = struct;
         const known = this.#clocks.get(client) ?? 0;
-        const isGap = !(struct instanceof Y2.Item || struct instanceof Y2.GC);
+        const isGap = !(struct instanceof Y3.Item || struct instanceof Y3.GC);
         if (!isGap && clock <= known) this.#clocks.set(client, Math.max(known, clock + length));
       }
     }
@@ -202,9 +295,7 @@ var YjsLog = class {
   }
   /** Returns a garbage-collected copy of the document. An undo manager keeps deleted content in the document itself. */
   #garbageCollectedCopy() {
-    const copy = new Y2.Doc({ gc: this.#doc.gc || this.#compactions > 0 });
-    Y2.applyUpdate(copy, Y2.encodeStateAsUpdate(this.#doc));
-    return copy;
+    return copyOf(this.#doc, this.#doc.gc || this.#compactions > 0);
   }
   /**
    * Returns one update with everything that the log lacks, or no bytes if it lacks nothing.
@@ -215,12 +306,12 @@ var YjsLog = class {
   #unsaved(wasRefused) {
     let updates = this.#updates.splice(0);
     if (this.#sent !== NOTHING) updates.unshift(this.#sent);
-    if (wasRefused) updates = [Y2.encodeStateAsUpdate(this.#garbageCollectedCopy(), Y2.encodeStateVector(this.#clocks))];
+    if (wasRefused) updates = [Y3.encodeStateAsUpdate(this.#garbageCollectedCopy(), Y3.encodeStateVector(this.#clocks))];
     this.#sent = NOTHING;
     if (updates.length === 0 || !this.#canWrite) return NOTHING;
-    const update = Y2.diffUpdate(merge(updates), Y2.encodeStateVector(this.#clocks));
-    const { structs, ds } = Y2.decodeUpdate(update);
-    const isNew = structs.some(({ id }) => id.clock < Y2.getState(this.#doc.store, id.client)) || sizeOf(union(this.#deletions, ds.clients)) > sizeOf(this.#deletions);
+    const update = Y3.diffUpdate(merge(updates), Y3.encodeStateVector(this.#clocks));
+    const { structs, ds } = Y3.decodeUpdate(update);
+    const isNew = structs.some(({ id }) => id.clock < Y3.getState(this.#doc.store, id.client)) || sizeOf(union(this.#deletions, ds.clients)) > sizeOf(this.#deletions);
     if (!isNew) return NOTHING;
     return this.#sent = structs.length > 0 && ds.clients.size > 0 && !wasRefused ? this.#withoutDeletedContent(update) : update;
   }
@@ -230,11 +321,11 @@ var YjsLog = class {
    * @param {Uint8Array} update
    */
   #withoutDeletedContent(update) {
-    const [doc, clocks] = [this.#doc, Y2.encodeStateVector(this.#doc)];
-    const whole = Y2.encodeStateAsUpdate(doc, Y2.encodeStateVector(this.#clocks));
+    const [doc, clocks] = [this.#doc, Y3.encodeStateVector(this.#doc)];
+    const whole = this.lacking();
     if (doc.store.pendingStructs ?? doc.store.pendingDs) return whole;
-    const items = whole.subarray(0, whole.length - Y2.encodeStateAsUpdate(doc, clocks).length + 1);
-    const deletions = Y2.diffUpdate(update, clocks).subarray(1);
+    const items = whole.subarray(0, whole.length - Y3.encodeStateAsUpdate(doc, clocks).length + 1);
+    const deletions = Y3.diffUpdate(update, clocks).subarray(1);
     const result = new Uint8Array(items.length + deletions.length);
     result.set(items);
     result.set(deletions, items.length);
@@ -244,7 +335,7 @@ var YjsLog = class {
 
 // peer/js/yjs-session.js
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from "y-protocols/awareness";
-import * as Y3 from "yjs";
+import * as Y4 from "yjs";
 
 // peer/js/yjs-initial-sync.js
 var EARLIER_NEWCOMER_TIMEOUT_MS = 15e3;
@@ -368,7 +459,7 @@ var UNKNOWN_HASH = -1;
 var MAX_HANDOVER_ATTEMPTS = 3;
 var ignore = () => {
 };
-var hashOf = (doc) => Y3.encodeSnapshot(Y3.snapshot(doc)).reduce((hash, byte) => Math.imul(hash ^ byte, 16777619), 2166136261) >>> 0;
+var hashOf = (doc) => Y4.encodeSnapshot(Y4.snapshot(doc)).reduce((hash, byte) => Math.imul(hash ^ byte, 16777619), 2166136261) >>> 0;
 var isEmpty = (doc) => doc.store.clients.size === 0;
 var Session = class {
   #provider;
@@ -427,8 +518,8 @@ var Session = class {
   #pollTimer;
   /** Whether there have been local edits, or edits that were handed over, since the document last matched another member's. */
   #hasEdits;
-  /** False during the delivery of messages that arrived before the document was opened. They are outdated, and the greetings replace them. */
-  #isListening = false;
+  /** False until the code that opened the document has had its turn to add listeners. */
+  #hasStarted = false;
   /** @type {(() => unknown)[]} */
   #cleanups = [];
   #broadcast = new Throttle(EDIT_INTERVAL_MS, () => this.#sendEdits());
@@ -453,11 +544,12 @@ var Session = class {
     this.#edits = peer.channel(`${name} edits`);
     this.#presence = peer.channel(`${name} awareness`);
     this.#states = peer.channel(`${name} state`);
+    for (const channel of [this.#edits, this.#presence, this.#states]) report.skipBacklog(channel.name);
     this.#cleanups.push(peer.handle(name, async (vector, { from, canWrite }) => {
       if (!this.#roles.canWrite) throw new Error("a viewer passes no document on");
       this.#initialSync?.met(from);
       if (this.#headStart) await this.#headStart;
-      const update = Y3.encodeStateAsUpdate(doc, vector);
+      const update = updateFor(provider.doc, vector);
       if (canWrite) this.#known.set(from, { vector });
       return update;
     }));
@@ -483,7 +575,7 @@ var Session = class {
     const interval = setInterval(() => this.#roles.canWrite && this.#editors.size > 0 && this.#compareNow(true), ROUTINE_COMPARE_INTERVAL_MS);
     this.#cleanups.push(() => clearInterval(interval));
     queueMicrotask(() => {
-      this.#isListening = true;
+      this.#hasStarted = true;
       this.look();
     });
     this.#introduce();
@@ -520,17 +612,17 @@ var Session = class {
    * could fetch them afterwards. Resolves to true if a member has them, or we have none to send.
    */
   async #handOver() {
-    const { doc } = this.#provider;
     if (!this.#roles.canWrite) return true;
     const editors = this.#roles.hasKey ? this.#roles.writers().filter((address) => this.#editors.has(address)) : [...this.#editors.keys()];
-    if (isEmpty(doc) || !this.#hasEdits && this.#known.size > 0 || editors.some((address) => this.#known.get(address)?.hash === this.#ourHash())) return true;
+    if (isEmpty(this.#provider.doc) || !this.#hasEdits && this.#known.size > 0 || editors.some((address) => this.#known.get(address)?.hash === this.#ourHash())) return true;
     const candidates = /* @__PURE__ */ new Set([...editors.filter((address) => this.#neighbours.has(address)), ...editors]);
     let failure2;
     for (const [at, to] of [...candidates].slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
       if (at > 0 && !this.#isMember(to)) continue;
       try {
-        const vector = Y3.encodeStateVector(doc);
-        const { result } = await this.#edits.send(Y3.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() });
+        const { doc } = this.#provider;
+        const vector = Y4.encodeStateVector(doc);
+        const { result } = await this.#edits.send(updateFor(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() });
         if (result !== "delivered") throw new Error(`the receipt of ${to} is "${result}"`);
         await this.#peer.request(to, this.#name, vector);
         return true;
@@ -568,7 +660,7 @@ var Session = class {
   /** @param {Uint8Array} update */
   #apply(update) {
     const { doc } = this.#provider;
-    applying(doc, this.#provider, this.#report.thrown, () => Y3.applyUpdate(doc, update, this.#provider));
+    applying(doc, this.#provider, this.#report.thrown, () => Y4.applyUpdate(doc, update, this.#provider));
   }
   neighbours() {
     return [...this.#neighbours];
@@ -586,7 +678,7 @@ var Session = class {
   #receive(channel, listener) {
     this.#listen(channel, "message", (value, context) => {
       try {
-        if (this.#isListening) listener(value, context);
+        listener(value, context);
       } catch (cause) {
         this.#report.error(new Error(`cannot read what ${context.from} sent for the document "${this.#name}"`, { cause }), false);
       }
@@ -693,7 +785,7 @@ var Session = class {
     this.#initialSync?.compared(from, !differs);
     this.#hasEdits &&= differs;
     if (differs) this.#differing.set(from, hash);
-    else this.#known.set(from, { vector: Y3.encodeStateVector(this.#provider.doc), hash });
+    else this.#known.set(from, { vector: Y4.encodeStateVector(this.#provider.doc), hash });
     if (!this.#fetching) this.#fetchAll();
   }
   /**
@@ -748,7 +840,7 @@ var Session = class {
   }
   /** Starts over if the peer has begun to resynchronise, and takes the next step of a newcomer's initial sync. */
   look() {
-    if (!this.#isOpen || !this.#isListening) return;
+    if (!this.#isOpen || !this.#hasStarted) return;
     const { round, isIn, earlier } = this.#report.standing();
     if (round !== this.#round) {
       [this.#round, this.#isCurrent, this.#initialSync] = [round, false, new InitialSync()];
@@ -800,7 +892,7 @@ var Session = class {
     const stop = new AbortController();
     this.#fetching = { from, stop };
     try {
-      const update = await this.#peer.request(from, this.#name, Y3.encodeStateVector(doc), { timeout: FETCH_TIMEOUT_MS, signal: stop.signal });
+      const update = await this.#peer.request(from, this.#name, Y4.encodeStateVector(doc), { timeout: FETCH_TIMEOUT_MS, signal: stop.signal });
       if (this.#tooLong.delete(from)) this.#report.progress();
       const before = this.#ourHash();
       this.#apply(
@@ -811,11 +903,11 @@ var Session = class {
       if (this.#ourHash() !== before) this.compare();
       return true;
     } catch (cause) {
-      const { code, reason, cause: thrown } = (
+      const { code, cause: thrown } = (
         /** @type {any} */
         cause
       );
-      if (code === "no_handler" || reason === "it is no longer available") {
+      if (code === "no_handler") {
         if (hash !== UNKNOWN_HASH) this.#stopFetchingFrom(from);
         return hash === UNKNOWN_HASH;
       }
@@ -921,32 +1013,146 @@ var Session = class {
 };
 
 // peer/js/yjs-subdocs.js
-var PROVIDER_GRACE_PERIOD_MS = 1e3;
-var ADVICE = 'a Yjs subdocument has no provider, so its content is neither sent nor saved. Give each one its own: new EasypeersProvider(provider.peer, subdoc, { channel: subdoc.guid }), with "keep" if the parent has it.';
-function watchSubdocs(doc, hasProvider, warn) {
-  let timer;
-  function check() {
-    clearTimeout(timer);
-    timer = void 0;
-    if ([...doc.subdocs].some((subdoc) => subdoc.shouldLoad && !hasProvider(subdoc))) warn(ADVICE);
-  }
-  const checkSoon = () => {
-    timer ??= setTimeout(check, PROVIDER_GRACE_PERIOD_MS);
-  };
-  doc.on("subdocs", checkSoon);
-  if (doc.subdocs.size > 0) checkSoon();
-  return () => {
-    doc.off("subdocs", checkSoon);
-    if (timer) check();
-  };
+import * as Y5 from "yjs";
+var claimed = /* @__PURE__ */ new WeakSet();
+var owners = /* @__PURE__ */ new WeakMap();
+function claim(doc) {
+  claimed.add(doc);
+  owners.get(doc)?.release(doc);
 }
+var separated = /* @__PURE__ */ new WeakSet();
+var usedGuids = /* @__PURE__ */ new WeakMap();
+function rootOf(doc) {
+  const parent = (
+    /** @type {Y.AbstractType<any> | undefined} */
+    doc._item?.parent?.doc
+  );
+  return parent ? rootOf(parent) : doc;
+}
+function separateClientID(subdoc) {
+  if (separated.has(subdoc)) return;
+  separated.add(subdoc);
+  const root = rootOf(subdoc);
+  const guids = usedGuids.get(root) ?? /* @__PURE__ */ new Set();
+  if (guids.has(subdoc.guid)) subdoc.clientID = new Y5.Doc().clientID;
+  usedGuids.set(root, guids.add(subdoc.guid));
+}
+var Subdocs = class {
+  /** @type {Map<Doc, Child>} */
+  #providers = /* @__PURE__ */ new Map();
+  /** The results of released providers that are still saving. @type {Set<Promise<boolean>>} */
+  #closing = /* @__PURE__ */ new Set();
+  #isScheduled = false;
+  /** Covers the moment between a local edit and its provider's listener, in which the application's listeners may ask. */
+  #hasNewEdit = false;
+  #isDestroyed = false;
+  #parent;
+  #create;
+  #retry;
+  #onEdited;
+  #onReleased;
+  /**
+   * @param {Provider} parent
+   * @param {(subdoc: Doc) => Child} create
+   * @param {(child: Child) => void} retry connects a provider whose name was in use
+   * @param {() => void} onEdited `isSaved` may have become false
+   * @param {() => void} onReleased `isSaved` may have become true
+   */
+  constructor(parent, create, retry, onEdited, onReleased) {
+    this.#parent = parent;
+    this.#create = create;
+    this.#retry = retry;
+    this.#onEdited = onEdited;
+    this.#onReleased = onReleased;
+    parent.doc.on("subdocs", this.#onSubdocs);
+    this.#onSubdocs({ added: parent.doc.subdocs, removed: /* @__PURE__ */ new Set() });
+  }
+  get providers() {
+    return [...this.#providers.values()];
+  }
+  get isSaved() {
+    if (this.#hasNewEdit || this.#closing.size > 0) return false;
+    return this.providers.every(({ saved }) => saved) && ![...this.#parent.doc.subdocs].some(this.#lacksProvider);
+  }
+  /** @param {Doc} subdoc */
+  #lacksProvider = (subdoc) => subdoc.shouldLoad && !claimed.has(subdoc) && !this.#providers.has(subdoc) && (this.#parent.connected || !isEmpty(subdoc));
+  /** @param {{ added: Set<Doc>, removed: Set<Doc> }} changes */
+  #onSubdocs = ({ added, removed }) => {
+    for (const subdoc of added) {
+      separateClientID(subdoc);
+      subdoc.on("update", this.#onEdit);
+    }
+    for (const subdoc of removed) {
+      if ([...added].some(({ guid }) => guid === subdoc.guid) && !isEmpty(subdoc)) this.#provide(subdoc);
+      subdoc.off("update", this.#onEdit);
+      this.release(subdoc);
+    }
+    this.#updateSoon();
+  };
+  /** @type {(update: Uint8Array, origin: unknown, subdoc: Doc) => void} */
+  #onEdit = (_update, origin, subdoc) => {
+    if (claimed.has(subdoc) || origin && origin === this.#providers.get(subdoc)) return;
+    subdoc.load();
+    this.#hasNewEdit = true;
+    this.#updateSoon();
+    this.#onEdited();
+  };
+  /** The application gets a turn first, because its own provider for a subdocument may be in another room. */
+  #updateSoon() {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    queueMicrotask(() => {
+      this.#isScheduled = this.#hasNewEdit = false;
+      this.update();
+    });
+  }
+  /** Creates the providers that are missing, and connects those whose name has become free. */
+  update() {
+    if (this.#isDestroyed) return;
+    for (const provider of this.providers) this.#retry(provider);
+    for (const subdoc of this.#parent.doc.subdocs) this.#provide(subdoc);
+  }
+  /** @param {Doc} subdoc */
+  #provide(subdoc) {
+    if (!this.#lacksProvider(subdoc)) return;
+    this.#providers.set(subdoc, this.#create(subdoc));
+    claimed.delete(subdoc);
+    owners.set(subdoc, this);
+    this.#onEdited();
+  }
+  /** Ends the provider of a subdocument. @param {Doc} subdoc */
+  release(subdoc) {
+    const closing = this.#providers.get(subdoc)?.destroy();
+    if (!closing) return;
+    this.#providers.delete(subdoc);
+    owners.delete(subdoc);
+    this.#closing.add(closing);
+    closing.finally(() => {
+      this.#closing.delete(closing);
+      this.#onReleased();
+    });
+  }
+  /** Resolves to whether the edits of all subdocuments are safe. */
+  async disconnect() {
+    this.update();
+    const results = await Promise.all([...this.#closing, ...this.providers.map((provider) => provider.disconnect())]);
+    return results.every(Boolean);
+  }
+  destroy() {
+    this.#isDestroyed = true;
+    this.#parent.doc.off("subdocs", this.#onSubdocs);
+    for (const subdoc of this.#parent.doc.subdocs) subdoc.off("update", this.#onEdit);
+    for (const provider of this.providers) provider.destroy();
+  }
+};
 
 // peer/js/yjs.js
 var DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
 var documentsOf = (peer) => peer[DOCUMENTS]();
-var REFUSAL_CODES = ["no_store", "old_store", "wrong_secret", "bad_token", "forbidden", "deleted", "too_long"];
+var REFUSAL_CODES = ["no_store", "wrong_secret", "bad_token", "forbidden", "deleted", "too_long"];
 var lastAwareness = /* @__PURE__ */ new WeakMap();
 var withRefusedEdits = /* @__PURE__ */ new WeakMap();
+var lastProviders = /* @__PURE__ */ new WeakMap();
 var ignore2 = () => {
 };
 var failure = (code, message) => Object.assign(new Error(message), { code });
@@ -956,18 +1162,19 @@ function continueClock(doc, awareness) {
   if (last && own) own.clock = Math.max(own.clock, last.clock);
   lastAwareness.set(doc, awareness);
 }
-function peerOptions({ signaling, maxConns, peerOpts, password, ...rest }) {
+function peerOptions({ signaling, maxConns, peerOpts, ...rest }) {
   delete rest.filterBcConns;
+  if (rest.password === null) delete rest.password;
   return {
     trackers: rest.tracker ? void 0 : signaling?.map((url) => url.replace(/y-webrtc\/?(?=\?|$)/, "")),
     maxPeers: maxConns && Math.min(Math.max(maxConns, 2), 64),
     iceServers: peerOpts?.config?.iceServers,
     relayOnly: peerOpts?.config?.iceTransportPolicy === "relay",
-    password: password || void 0,
-    ...rest
+    .../** @type {import('easypeers').Options} */
+    rest
   };
 }
-var EasypeersProvider = class {
+var EasypeersProvider = class _EasypeersProvider {
   synced = false;
   /** @type {Easypeers | null} */
   peer = null;
@@ -1033,6 +1240,7 @@ var EasypeersProvider = class {
   /** Reconnects when a new pass has changed the peer's role, because the whole session depends on that role. */
   #onPeerState = () => {
     if (!this.peer?.viewKey || this.peer.canWrite === !this.#warnViewer) return;
+    for (const child of this.#subdocs.providers) child.#onPeerState();
     if (!this.peer.canWrite && this.#kept?.isSettled === false && !this.peer.saved) {
       this.#hasStrayEdits = true;
       this.#lastEdits = { snapshot: snapshot3(this.doc), isSettled: false };
@@ -1042,7 +1250,12 @@ var EasypeersProvider = class {
     this.disconnect();
     this.connect();
   };
-  #unwatchSubdocs = ignore2;
+  /** @type {Subdocs<EasypeersProvider>} */
+  #subdocs;
+  /** For a subdocument, the provider that has created this one. @type {EasypeersProvider | undefined} */
+  #parent;
+  /** Set while a subdocument cannot connect because its name is in use. @type {{ isReported: boolean } | undefined} */
+  #conflict;
   /** Whether a request to the store has failed since `connect`. */
   #hasStoreFailed = false;
   #wasCurrent = false;
@@ -1059,8 +1272,11 @@ var EasypeersProvider = class {
     }
     if (typeof doc?.clientID !== "number") throw invalid("the second argument of EasypeersProvider must be a Y.Doc");
     if (typeof topicOrPeer !== "string" && Object.keys(options).length > 0) {
+      const secret = Object.entries(options).find(([name, value]) => /pass|key|^allow$/i.test(name) && value !== null)?.[0];
+      if (secret) throw invalid(`"${secret}" cannot protect a document on a peer that exists already. Pass it to new Easypeers instead.`);
       documentsOf(topicOrPeer).warnOnce(`EasypeersProvider ignores ${Object.keys(options).join(", ")}, because it was given a peer. Pass options to new Easypeers.`);
     }
+    claim(doc);
     this.#source = topicOrPeer;
     this.#options = peerOptions(options);
     this.#channel = channel;
@@ -1070,6 +1286,13 @@ var EasypeersProvider = class {
     this.doc = doc;
     this.awareness = awareness ?? new Awareness(doc);
     continueClock(doc, this.awareness);
+    this.#subdocs = new Subdocs(
+      this,
+      (subdoc) => this.#createChild(subdoc),
+      (child) => child.#conflict && this.#connectChild(child),
+      () => this.#health.progress(false),
+      () => this.#onSubdocSaved()
+    );
     this.destroy = this.destroy.bind(this);
     doc.on("destroy", this.destroy);
     doc.on("update", this.#onUpdate);
@@ -1114,13 +1337,66 @@ var EasypeersProvider = class {
     this.#loaded = void 0;
   }
   get saved() {
-    return !this.#hasStrayEdits && (this.#kept?.isSaved ?? false);
+    const isIdle = !!this.#parent && !this.#hasOfflineEdits && (this.#kept?.isDeleted ?? !this.#session);
+    return !this.#hasStrayEdits && (isIdle || !!this.#kept?.isSaved) && this.#subdocs.isSaved;
   }
   async erase() {
     await this.#stored("erase").kept.erase();
   }
   async compact() {
-    await this.#stored("compact").log.compact();
+    const { log } = this.#stored("compact");
+    this.#subdocs.update();
+    await Promise.all([log, ...this.#subdocs.providers.filter((child) => child.connected)].map((one) => one.compact()));
+  }
+  /**
+   * Creates the provider of a subdocument. Its name in the room and in the store is the subdocument's guid.
+   * @param {import('yjs').Doc} subdoc
+   */
+  #createChild(subdoc) {
+    const child = new _EasypeersProvider(this.#source, subdoc, { channel: subdoc.guid, keep: this.#keep, connect: false });
+    child.#parent = this;
+    child.#closed = Promise.resolve(true);
+    child.#hasOfflineEdits = !isEmpty(subdoc);
+    child.on("saved", () => this.#onSubdocSaved());
+    this.#connectChild(child);
+    return child;
+  }
+  /** @param {EasypeersProvider} child */
+  #connectChild(child) {
+    if (!this.peer || child.connected || child.#kept?.isDeleted) return;
+    const documents = documentsOf(this.peer);
+    child.#source = this.peer;
+    try {
+      child.#conflict = documents.hasHandler(child.#channel) ? child.#conflict ?? { isReported: false } : void 0;
+      if (!child.#conflict) return child.connect();
+      const holder = lastProviders.get(this.peer)?.get(child.#channel);
+      if (child.#conflict.isReported || holder && !holder.#parent && !child.#hasOfflineEdits) return;
+      child.#conflict.isReported = true;
+      throw invalid("another document or a request handler has that name");
+    } catch (cause) {
+      const error = failure(cause.code, `the subdocument "${child.#channel}" is neither sent nor saved: ${cause.message}`);
+      if (!this.#emit("error", error)) documents.warnOnce(error.message);
+    }
+  }
+  /**
+   * Takes over from the provider of another `Y.Doc` for the same subdocument, whose last edits may have reached neither the store nor a member.
+   * A provider of the application replaces an automatic one.
+   * @param {Easypeers} peer
+   */
+  #takeOver(peer) {
+    const last = lastProviders.get(peer)?.get(this.#channel);
+    if (!last || last.doc === this.doc || !(last.#parent ?? this.#parent)) return;
+    if (last.connected) {
+      last.disconnect();
+      last.#conflict = { isReported: false };
+    }
+    if (last.#hasStrayEdits || last.#kept?.isDeleted || !peer.canWrite) return;
+    applying(this.doc, this, (error) => this.#onThrown(error), () => applyUpdate4(this.doc, updateFor(last.doc), this));
+  }
+  #onSubdocSaved() {
+    const { saved } = this;
+    this.#health.progress(saved);
+    if (saved && this.connected) this.#emit("saved", { saved });
   }
   /** Throws unless this provider may change the store's copy. @param {string} method */
   #stored(method) {
@@ -1134,6 +1410,7 @@ var EasypeersProvider = class {
     const peer = typeof this.#source === "string" ? new Easypeers(this.#source, this.#options) : this.#source;
     const documents = documentsOf(peer);
     if (withRefusedEdits.get(this.doc) === peer.viewKey && peer.self.user && peer.canWrite) return this.#refuseToConnect(documents);
+    this.#takeOver(peer);
     const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect(), look: () => this.#session?.look() });
     const onError = (error, isLoss = true) => {
       if (REFUSAL_CODES.includes(error.code ?? "")) this.#refusal = error;
@@ -1149,6 +1426,7 @@ var EasypeersProvider = class {
         hasStore: () => this.#kept?.isCurrent ?? true,
         awaitsStore: () => !!this.#kept && !this.#kept.isRead && !this.#hasStoreFailed,
         isKept: () => !!this.#kept,
+        skipBacklog: documents.skipBacklog,
         hasStrayEdits: () => this.#hasStrayEdits,
         progress: () => this.#showProgress(documents),
         thrown: (error) => this.#onThrown(error),
@@ -1161,13 +1439,15 @@ var EasypeersProvider = class {
       throw error;
     }
     this.peer = peer;
+    lastProviders.set(peer, (lastProviders.get(peer) ?? /* @__PURE__ */ new Map()).set(this.#channel, this));
     peer.on("state", this.#onPeerState);
     this.#release = release;
-    this.#unwatchSubdocs = watchSubdocs(this.doc, (subdoc) => lastAwareness.has(subdoc), documents.warnOnce);
     this.#hasOfflineEdits = false;
     this.#refusal = void 0;
     this.#health.set(null);
+    for (const child of this.#subdocs.providers) this.#connectChild(child);
     queueMicrotask(() => {
+      this.#subdocs.update();
       if (this.connected) this.#emit("status", { connected: true, status: "connected" });
     });
   }
@@ -1219,7 +1499,7 @@ var EasypeersProvider = class {
       return result;
     };
     this.#hasStoreFailed = false;
-    const kept = documents.keep("yjs", this.#channel, this.#keep, { onProgress, onError: onFailure, answer });
+    const kept = documents.keep("yjs", this.#channel, this.#keep, { onProgress, onError: onFailure, answer, unsaved: () => log?.lacking(), restore: (update) => log?.restore(update) });
     const log = kept && new YjsLog(this.doc, this, kept, (error) => this.#onThrown(error), !this.#warnViewer);
     this.#log?.forget();
     this.#kept = kept;
@@ -1235,7 +1515,9 @@ var EasypeersProvider = class {
     if (!session) return;
     const isRead = () => !!kept?.isRead && (this.synced || current || !isEmpty(this.doc) || documents.standing().isOnItsOwn);
     const synced = kept ? isRead() : session.isSynced;
+    const wasLoaded = this.#isLoaded;
     this.#isLoaded ||= kept ? synced && (current || documents.standing().isStranded) : synced || current;
+    if (this.#parent && this.#isLoaded && !wasLoaded) this.doc.emit("load", [this.doc]);
     if (this.#refusal?.code === "too_long" && !session.isTooLong) this.#refusal = void 0;
     if (this.#health.error?.code === "too_long" && !session.isTooLong) this.#health.error = null;
     this.#settleLoaded();
@@ -1245,8 +1527,7 @@ var EasypeersProvider = class {
   }
   /** Closes the stored document, and resolves to whether every change is saved. */
   #stopKeeping() {
-    this.#log?.close();
-    return this.#kept?.close();
+    return this.#log?.close();
   }
   /**
    * Stops syncing, and closes the peer if the provider has created it. Resolves to whether all
@@ -1254,10 +1535,14 @@ var EasypeersProvider = class {
    */
   disconnect() {
     const { peer } = this;
-    if (!this.#session) return this.#closed.then((isSafe) => isSafe && !this.#hasOfflineEdits);
-    const handedOver = Promise.all([this.#session.close(peer === this.#source, !this.#kept?.isDeleted), this.#stopKeeping()]).then(([isWithMember, isSaved]) => !this.#hasStrayEdits && (isSaved ?? isWithMember));
+    const subdocs = this.#subdocs.disconnect();
+    if (!this.#session) return Promise.all([this.#closed, subdocs]).then((results) => results.every(Boolean) && !this.#hasOfflineEdits);
+    const handedOver = Promise.all([this.#session.close(peer === this.#source, !this.#kept?.isDeleted), this.#stopKeeping(), subdocs]).then(([isWithMember, isSaved, areSubdocsSafe]) => !this.#hasStrayEdits && areSubdocsSafe && ((isSaved ?? isWithMember) || !!this.#parent && !!this.#kept?.isDeleted));
+    const names = peer && lastProviders.get(peer);
+    handedOver.then((isSafe) => {
+      if (names?.get(this.#channel) === this && !this.connected && (isSafe || !this.#parent)) names.delete(this.#channel);
+    }, ignore2);
     this.#release(handedOver);
-    this.#unwatchSubdocs();
     peer?.off("state", this.#onPeerState);
     this.#session = this.peer = null;
     const closed = this.#closed = peer === this.#source ? handedOver : handedOver.finally(() => peer?.close());
@@ -1269,9 +1554,14 @@ var EasypeersProvider = class {
   destroy() {
     this.doc.off("destroy", this.destroy);
     const closed = this.disconnect();
+    this.#subdocs.destroy();
     this.#log?.forget();
     this.doc.off("update", this.#onUpdate);
     this.doc.off("afterAllTransactions", this.#afterTransactions);
+    if (this.#parent) {
+      this.doc = copyOf(this.doc);
+      this.#log?.useCopy(this.doc);
+    }
     this.#refusal = failure("closed", "the provider is destroyed");
     this.#settleLoaded();
     if (this.#ownsAwareness) this.awareness.destroy();
@@ -1305,8 +1595,15 @@ var EasypeersProvider = class {
     if (typeof listener !== "function") throw invalid("a listener must be a function");
     this.#listeners.set(name, [...this.#listeners.get(name) ?? [], { listener, once }]);
   }
-  /** Returns whether there was a listener. @template {keyof Events} Name @param {Name} name @param {Events[Name]} value */
+  /**
+   * Returns whether there was a listener. The errors of a subdocument go to its parent's listeners.
+   * @template {keyof Events} Name @param {Name} name @param {Events[Name]} value @returns {boolean}
+   */
   #emit(name, value) {
+    if (name === "error" && this.#parent) return this.#parent.#onChildError(
+      /** @type {Error} */
+      value
+    );
     const all = this.#listeners.get(name) ?? [];
     this.#listeners.set(name, all.filter(({ once }) => !once));
     for (const { listener } of all) {
@@ -1317,6 +1614,15 @@ var EasypeersProvider = class {
       }
     }
     return all.length > 0;
+  }
+  /** @param {Error & { code?: string }} error */
+  #onChildError(error) {
+    if (error.code === "deleted") {
+      this.#onSubdocSaved();
+      return true;
+    }
+    this.#health.set(error);
+    return this.#emit("error", error);
   }
   /** Reports an error that a listener or an observer of the application has thrown. @param {unknown} cause */
   #onThrown(cause, isFromErrorListener = false) {
