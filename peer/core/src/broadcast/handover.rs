@@ -30,6 +30,10 @@ const MAX_TRACKED_MESSAGES: usize = 1024;
 /// forwarded the message.
 const MIN_VOUCHER_STAY: Duration = Duration::from_secs(5);
 
+/// A new message for absent members counts as having waited at most this long. A flush then has
+/// three seconds left, in which a member that is just returning can link to us.
+const WAITED_FOR_ABSENT: Duration = Duration::from_secs(12);
+
 /// The most witnesses that are remembered for each message. They are the latest ones.
 const MAX_WITNESSES: usize = 16;
 
@@ -102,7 +106,8 @@ impl Handover {
     fn last_progress(&self, tracked: &Tracked) -> Mono {
         // The absent members may be gone for good, so their time runs from when we lost them.
         if tracked.is_for_absent && !tracked.is_received {
-            return self.relinked.max(self.fetched);
+            let earliest = tracked.since.saturating_sub(WAITED_FOR_ABSENT);
+            return self.relinked.max(self.fetched).max(earliest);
         }
         tracked.since.max(match tracked.message.is_manifest() {
             true => self.fetched,

@@ -151,7 +151,7 @@ fn messages_behind_a_large_one_follow_soon_after_their_author_has_crashed() {
 }
 
 #[test]
-fn a_value_for_a_member_that_crashed_long_ago_fails_a_flush_at_once() {
+fn a_value_for_a_member_that_crashed_long_ago_fails_a_flush_quickly() {
     let mut world = room(2, 1);
     world.crash(0);
     run(&mut world, 40 * SECOND);
@@ -160,7 +160,7 @@ fn a_value_for_a_member_that_crashed_long_ago_fails_a_flush_at_once() {
         peer.broadcast(now, Some(1), data, None, call)
     });
     let call = world.call(1, Peer::flush);
-    run(&mut world, SECOND);
+    run(&mut world, 4 * SECOND);
     let answer = world.answer(1, call);
     assert!(
         matches!(answer, Some(Err(Failure::NotReceived(_)))),
