@@ -79,7 +79,7 @@ listens() { # NAME ADDRESS:PORT
 }
 
 serve() { # tracker|coturn|fallback
-  local relay=(--turn --fallback-budget 0)
+  local relay=(--turn --turn-ttl 10m --fallback-budget 0)
   stop tracker coturn
   if [ "$1" = fallback ]; then
     # Peers ask a STUN server, as they do by default, but it relays nothing.
@@ -96,11 +96,11 @@ serve() { # tracker|coturn|fallback
       --cert="$work/cert.pem" --pkey="$work/key.pem" --pidfile="$work/coturn.pid" --userdb="$work/coturn.db" \
       --log-file="$work/coturn.out.log" --no-stdout-log
     listens coturn 203.0.113.2:443
-    relay=(--fallback-budget 0 --turn-secret-file "$work/secret" --ice-server
+    relay=(--fallback-budget 0 --turn-ttl 10m --turn-secret-file "$work/secret" --ice-server
       'stun:coturn.test,turn:coturn.test,turn:coturn.test?transport=tcp,turns:coturn.test:443?transport=tcp')
   fi
   start tracker public "$BIN/tracker" --listen 203.0.113.1:443 --tls-cert "$work/cert.pem" --tls-key "$work/key.pem" \
-    --turn-ttl 10m "${relay[@]}"
+    "${relay[@]}"
   listens tracker 203.0.113.1:443
 }
 
