@@ -82,7 +82,7 @@ export function startChat (map) {
 
   /** @param {string} text @param {string | null} to @param {string} toName */
   async function send (text, to, toName) {
-    const [sentIn, time] = [conversation, order.now()]
+    const [sentIn, time] = [conversation, order.next()]
     // A direct message is never replayed, so a made-up id is enough. A broadcast gets its real id below.
     /** @type {Entry} */
     const entry = { id: `${me.address} ${Math.random()}`, mine: true, from: me.address, time, direct: Boolean(to), text, ...to && { to, toName } }
@@ -148,10 +148,7 @@ export function startChat (map) {
     if (!byId('earlier').hidden) flag('chat')
     conversation.store()
     conversation = new Conversation(tab.password || me.viewKey ? null : tab.topic)
-    order = new Order(peer, conversation.messages, moved => {
-      list.move(moved)
-      conversation.storeSoon()
-    })
+    order = new Order(peer, conversation.messages)
     names.clear()
     list.reset(conversation.messages)
     peer.on('message', receive).on('join', learnName).on('update', learnName).on('leave', ({ address }) => names.delete(address))

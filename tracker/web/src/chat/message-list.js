@@ -119,18 +119,6 @@ export function createList () {
       withoutTwins(messages).forEach(add)
     },
 
-    /** Gives messages whose time has changed their new places. @param {Entry[]} moved */
-    move (moved) {
-      const items = new Map([...list.children].map(item => [entries.get(item), item]))
-      for (const entry of moved) items.get(entry)?.remove()
-      for (const entry of moved) {
-        const item = items.get(entry)
-        item?.firstChild?.replaceWith(headOf(entry))
-        if (item) insert(item, entry.time)
-      }
-      keepAtEnd()
-    },
-
     /**
      * Sets the name on those messages of an author that have none yet. Returns whether there were any.
      * @param {string} from

@@ -8,7 +8,6 @@ import { load, save } from '../storage.js'
  * @property {string} from
  * @property {string} text
  * @property {number} time by this device's clock
- * @property {number} [sent] the time by its author's clock
  * @property {string} [name] what the author calls itself
  * @property {number} [cut] characters that are missing from `text`
  * @property {number} [hops]
