@@ -10,7 +10,6 @@ import { DOCUMENTS, Documents } from './documents.js'
 import { failure, invalid } from './errors.js'
 import { Failures } from './status-failures.js'
 import { Files } from './files.js'
-import { DuplicateFilter as Heard } from './duplicate-filter.js'
 import { Listeners, report } from './listeners.js'
 import { PASS, loginOptions, withUser } from './login.js'
 import { Outbox } from './outbox.js'
@@ -60,9 +59,6 @@ const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', '
 
 /** Senders that are remembered, to notice an address where a text should be. */
 const SEEN = 1024
-
-/** In place of the id of values that came in a datagram. */
-const NO_ID = '0'.repeat(40)
 
 /** The key of a function that returns the peer itself. */
 const SELF = Symbol('easypeers')
@@ -199,8 +195,6 @@ export function define (Peer, defaultTracker) {
     #channels = new Map()
     #states = new Map()
     #files
-    #heard = new Heard()
-    #isBatchRepeated = false
     #allow
     #token
     #pass
@@ -343,10 +337,11 @@ export function define (Peer, defaultTracker) {
         const offer = this.#files.offer(value)
         return (isAllowed && this.#listeners.emit(this, name, offer)) || offer.reject()
       }
-      if (this.#isRepeated(name, value) || !isAllowed) return
+      if (!isAllowed) return
       if (name === 'channel') return value.error ? this.#channels.get(value.name)?.deliver(value) : this.#backlog.take(value)
       if (name === 'message' && this.#seen.add(value.from).size > SEEN) this.#seen.delete(this.#seen.values().next().value)
       if (name === 'message') return this.#backlog.take(value)
+      if (name === 'leave') this.#backlog.forget(value.address)
       this.#listeners.emit(this, name, value)
       if (name === 'connect') leaveLast()
       if (name === 'state' && this.#isClosing) this.#leaveIfRemoved()
@@ -359,13 +354,6 @@ export function define (Peer, defaultTracker) {
       if (this.#blocked.has(arrival.from)) return
       if (arrival.name === undefined) this.#listeners.emit(this, 'message', arrival)
       else this.#channels.get(arrival.name).deliver(arrival)
-    }
-
-    /** A page that comes back gets its history again. Of the values that a channel got together, the first has their id. */
-    #isRepeated (name, { id, direct, batch, name: channel }) {
-      if (name === 'message') return !direct && !this.#heard.add(id)
-      if (batch !== undefined) this.#isBatchRepeated = batch !== null && batch !== NO_ID && !this.#heard.add(batch + channel)
-      return name === 'channel' && this.#isBatchRepeated
     }
 
     on (name, callback) {

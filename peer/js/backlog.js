@@ -2,10 +2,10 @@
 // them. Broadcasts expire after a while, and the next listener is told how many it has missed.
 // Direct messages are dropped only if their queue overflows, because their senders have already been
 // told that they were delivered. A *channel* is a named stream of values, and plain messages belong
-// to none.
+// to none. A channel's value with `latest` stays until it is replaced or its author leaves.
 import { warnOnce } from './warnings.js'
 
-/** A peer has one queue for direct messages and one for broadcasts. A queue that exceeds these limits drops its oldest entries. */
+/** A peer has one queue each for direct messages, broadcasts and current values. A queue that exceeds these limits drops its oldest entries. */
 const MAX_QUEUED_MESSAGES = 4096
 const MAX_QUEUED_BYTES = 2 ** 25
 
@@ -15,9 +15,9 @@ const BROADCAST_TTL_MS = 10_000
 /** Other members choose the names of channels, so missed broadcasts are counted for at most this many. */
 const MAX_COUNTED_CHANNELS = 256
 
-/** @typedef {{ name?: string, direct?: boolean, data?: Uint8Array, message?: string }} Arrival `name` is the channel, if there is one. */
+/** @typedef {{ from: string, name?: string, key?: string, direct?: boolean, data?: Uint8Array, message?: string }} Arrival `name` is the channel, and `key` identifies a value with `latest`. */
 /**
- * `number` gives the order of arrival across both queues.
+ * `number` gives the order of arrival across all queues.
  * @typedef {{ arrival: Arrival, number: number, time: number, bytes: number }} Entry
  */
 
@@ -62,6 +62,7 @@ class Queue {
 export class Backlog {
   #directs = new Queue()
   #broadcasts = new Queue()
+  #values = new Queue()
   #count = 0
   /** The channels that have just got a listener, and whose backlog is yet to be delivered. `undefined` stands for plain messages. @type {Set<string | undefined>} */
   #opening = new Set()
@@ -88,7 +89,8 @@ export class Backlog {
     this.#flush(arrival.name)
     if (this.#hasListener(arrival.name)) return this.#deliver(arrival)
     if (this.#unbuffered.has(arrival.name) || isComparison(arrival)) return
-    const queue = arrival.direct ? this.#directs : this.#broadcasts
+    if (arrival.key) this.forget(arrival.from, arrival.key)
+    const queue = arrival.key ? this.#values : arrival.direct ? this.#directs : this.#broadcasts
     queue.add({ arrival, number: this.#count++, time: performance.now(), bytes: (arrival.data ?? arrival.message)?.length ?? 0 })
     this.#expire()
     const lost = this.#directs.trim(0)
@@ -115,8 +117,15 @@ export class Backlog {
     for (const entry of this.#waitingFor(name)) this.#remove(entry)
   }
 
+  /** Drops a member's buffered value with this key, or all of them. @param {string} from @param {string} [key] */
+  forget (from, key) {
+    for (const entry of this.#values.entries) {
+      if (entry.arrival.from === from && (!key || entry.arrival.key === key)) this.#values.delete(entry)
+    }
+  }
+
   #expire () {
-    for (const { arrival: { name } } of this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS)) {
+    for (const { arrival: { name } } of [...this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS), ...this.#values.trim(0)]) {
       const missed = this.#missed.get(name) ?? 0
       if (missed > 0 || this.#missed.size < MAX_COUNTED_CHANNELS) this.#missed.set(name, missed + 1)
     }
@@ -124,14 +133,13 @@ export class Backlog {
 
   /** @param {string} [name] */
   #waitingFor (name) {
-    const waiting = [...this.#directs.entries, ...this.#broadcasts.entries].filter(({ arrival }) => arrival.name === name)
+    const waiting = [...this.#directs.entries, ...this.#broadcasts.entries, ...this.#values.entries].filter(({ arrival }) => arrival.name === name)
     return waiting.sort((one, other) => one.number - other.number)
   }
 
   /** @param {Entry} entry */
   #remove (entry) {
-    this.#directs.delete(entry)
-    this.#broadcasts.delete(entry)
+    for (const queue of [this.#directs, this.#broadcasts, this.#values]) queue.delete(entry)
   }
 
   /** Delivers the backlog of a channel that has just got a listener, for as long as it has one. @param {string} [name] */

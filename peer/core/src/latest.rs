@@ -27,6 +27,7 @@
 mod seen;
 #[cfg(test)]
 mod tests;
+mod throttle;
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher;
@@ -45,6 +46,7 @@ use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
 pub use seen::Seen;
+use throttle::{Offer, Throttle};
 
 /// Limits the datagrams with values on one link to twice the frame rate of a fast screen. Beyond
 /// that, a value waits and may be replaced by a newer one.
@@ -96,6 +98,8 @@ pub struct Around<'a> {
     pub far: usize,
     /// The number of keys whose values are queued to be sent reliably.
     pub backlog: usize,
+    /// The number of other members' keys that keep getting new values.
+    pub moving_keys: usize,
 }
 
 /// What the owner of [`Values`] has to do next. `C` identifies a caller that waits for its result.
@@ -167,6 +171,7 @@ pub struct Values<C> {
     /// The active keys. Those that wait for a datagram are in the order in which they began to
     /// wait.
     keys: Vec<Key<C>>,
+    throttle: Throttle<C>,
     rate_limits: Map<LinkId, TokenBucket>,
     /// When waiting values are tried again.
     retry: Option<Mono>,
@@ -183,6 +188,7 @@ impl<C> Values<C> {
             ids: FixedState::with_seed(seed),
             number: 0,
             keys: Vec::new(),
+            throttle: Throttle::new(),
             rate_limits: Map::default(),
             retry: None,
             is_slowed: false,
@@ -197,11 +203,33 @@ impl<C> Values<C> {
     /// receivers are not neighbours. It is then only sent reliably.
     pub fn send(&mut self, now: Mono, mut value: Value, caller: C, around: Around<'_>) {
         // 56 bits take 8 bytes on the wire.
-        let id = (self.ids.hash_one((value.to, value.stream, &value.key)) >> 8).max(1);
+        let id = (self.ids.hash_one((value.stream, &value.key)) >> 8).max(1);
         self.number = self.number.saturating_add(1);
         value.item = numbered(value.item, id, self.number);
+        let calls = vec![Call {
+            number: self.number,
+            at: now,
+            caller,
+        }];
+        self.offer(now, Offer { id, value, calls }, around);
+    }
 
-        let at = self.keys.iter().position(|key| key.id == id);
+    /// Starts a value on its way, unless it is a broadcast whose key rests.
+    fn offer(&mut self, now: Mono, offer: Offer<C>, around: Around<'_>) {
+        let rest = throttle::rest(around.moving_keys.saturating_add(1), around.far > 0);
+        let offer = match offer.value.to {
+            Some(_) => Some(offer),
+            None => self.throttle.pass(now, offer, rest),
+        };
+        let Some(Offer {
+            id,
+            value,
+            calls: new_calls,
+        }) = offer
+        else {
+            return;
+        };
+        let at = (self.keys.iter()).position(|key| (key.id, key.value.to) == (id, value.to));
         let old = at.map(|at| self.keys.remove(at));
         let has_room = old.is_some()
             || (self.keys.len() < MAX_DATAGRAM_KEYS && around.backlog < MAX_RELIABLE_BACKLOG);
@@ -210,11 +238,7 @@ impl<C> Values<C> {
         let (mut calls, copy_deadlines) = old
             .map(|old| (old.calls, old.copy_deadlines))
             .unwrap_or_default();
-        calls.push(Call {
-            number: self.number,
-            at: now,
-            caller,
-        });
+        calls.extend(new_calls);
 
         // While the tracker throttles us, no datagrams are sent, and only the reliable copy goes
         // out.
@@ -281,7 +305,11 @@ impl<C> Values<C> {
 
     /// Sends the datagrams that wait, and the last values of keys that have paused. Call it at
     /// [`poll_timeout`](Self::poll_timeout).
-    pub fn advance(&mut self, now: Mono, near: &[Near]) {
+    pub fn advance(&mut self, now: Mono, around: Around<'_>) {
+        while let Some(rested) = self.throttle.take(now) {
+            self.offer(now, rested, around);
+        }
+        let near = around.near;
         self.rate_limits
             .retain(|link, _| near.iter().any(|neighbor| neighbor.link == *link));
         self.retry = None;
@@ -356,6 +384,10 @@ impl<C> Values<C> {
         self.retry = None;
         self.out
             .extend(self.keys.drain(..).filter_map(Key::into_reliable_copy));
+        while let Some(Offer { value, calls, .. }) = self.throttle.take(Mono::MAX) {
+            let callers = calls.into_iter().map(|call| call.caller).collect();
+            self.out.push_back(Output::Reliable(value, callers));
+        }
     }
 
     /// Returns the next output, if there is one.
@@ -370,6 +402,7 @@ impl<C> Values<C> {
             .iter()
             .filter_map(Key::due)
             .chain(self.retry)
+            .chain(self.throttle.deadline())
             .min()
     }
 }

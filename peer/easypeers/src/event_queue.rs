@@ -221,6 +221,9 @@ impl EventSender {
             stream.changed.notify_one();
             is_taken = true;
         }
+        if let Event::Leave(member) = &event {
+            lock(&self.0.backlog).forget_values(|(from, _)| from == member.address);
+        }
         if !is_taken && matches!(event, Event::Message(_) | Event::Channel(_)) {
             lock(&self.0.backlog).keep(&self.0.clock, event);
         }

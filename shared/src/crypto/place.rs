@@ -102,6 +102,13 @@ impl Places {
         self.clock_ms = self.clock_ms.max(credible_ms);
     }
 
+    /// The last number of the ordered log and of the latest log, or 0 for a log that has not been
+    /// written since this time.
+    #[must_use]
+    pub fn ends_since(&self, since_ms: u64) -> [u64; 2] {
+        (self.logs).map(|(number, time_ms)| if time_ms < since_ms { 0 } else { number })
+    }
+
     /// Returns the number and the place of the next broadcast. `latest` is the broadcast's key, if
     /// only the newest broadcast for that key counts.
     pub fn next(&mut self, lane: Lane, time_ms: u64, latest: Option<&str>) -> (u64, Place) {

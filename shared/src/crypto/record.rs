@@ -9,6 +9,8 @@
 //! | public keys | 64 |
 //! | incarnation | number: a higher one replaces a lower one |
 //! | entry time | number: milliseconds since 1970, or 0 |
+//! | epoch | number: when the member's run started |
+//! | log ends | two numbers, which are 0 except in a goodbye |
 //! | flags | 1: the sum of 1 (has left), 2 (has a proof), 4 (has a pass), 8 (is in), 16 (can host) |
 //! | name | length and UTF-8 |
 //! | profile | length and UTF-8: JSON, or empty |
@@ -32,7 +34,7 @@ pub const MAX_PROFILE: usize = 1024;
 
 /// Bytes of the longest record without a pass: the sum of the fields in the table above. A pass at
 /// most doubles that.
-pub(crate) const MAX_LEN: usize = 64 + 10 + 10 + 1 + 2 + MAX_NAME + 2 + MAX_PROFILE + 64 + 64;
+pub(crate) const MAX_LEN: usize = 64 + 5 * 10 + 1 + 2 + MAX_NAME + 2 + MAX_PROFILE + 64 + 64;
 
 const _: () = assert!(2 + MAX_JWT <= MAX_LEN);
 
@@ -58,6 +60,16 @@ impl Seniority {
     }
 }
 
+/// One stay of a member in a room, from its start to its goodbye.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Run {
+    /// The epoch that the messages of this run carry.
+    pub epoch: u64,
+    /// In a goodbye, the numbers of the last ordered broadcast and of the last latest one, if they
+    /// are recent. Otherwise 0.
+    pub log_ends: [u64; 2],
+}
+
 /// What a member says in a record.
 #[derive(Debug, Clone, Default)]
 pub struct Claims<'a> {
@@ -67,6 +79,8 @@ pub struct Claims<'a> {
     pub about: Option<(&'a str, &'a str)>,
     /// The member's place in the order of entry.
     pub seniority: Seniority,
+    /// The member's run.
+    pub run: Run,
     /// The proof that the member is a writer.
     pub proof: Option<Signature>,
     /// The member's pass.
@@ -92,6 +106,7 @@ pub struct Record {
     keys: PublicKeys,
     incarnation: u64,
     seniority: Seniority,
+    run: Run,
     has_left: bool,
     name: String,
     profile: String,
@@ -108,6 +123,7 @@ impl Record {
             incarnation,
             about,
             seniority,
+            run,
             proof,
             pass,
         } = claims;
@@ -117,6 +133,7 @@ impl Record {
             keys: *identity.public(),
             incarnation,
             seniority,
+            run,
             has_left: about.is_none(),
             name: name.to_owned(),
             profile: profile.to_owned(),
@@ -165,8 +182,10 @@ impl Record {
 
     fn write_fields(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.keys.as_bytes());
-        varint::write(self.incarnation, out);
-        varint::write(self.seniority.entered_ms, out);
+        let head = [self.incarnation, self.seniority.entered_ms, self.run.epoch];
+        for number in head.into_iter().chain(self.run.log_ends) {
+            varint::write(number, out);
+        }
         out.push(
             u8::from(self.has_left)
                 | u8::from(self.has_proof()) << 1
@@ -195,6 +214,10 @@ impl Record {
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let keys = PublicKeys::new(reader.array()?);
         let (incarnation, entered_ms) = (reader.u64()?, reader.u64()?);
+        let run = Run {
+            epoch: reader.u64()?,
+            log_ends: [reader.u64()?, reader.u64()?],
+        };
         let flags @ 0..32 = reader.u8()? else {
             return Err(ReadError::Number);
         };
@@ -207,6 +230,7 @@ impl Record {
                 is_in: flags & 8 != 0,
                 can_host: flags & 16 != 0,
             },
+            run,
             has_left: flags & 1 != 0,
             name: reader.text(MAX_NAME)?.to_owned(),
             profile: reader.text(MAX_PROFILE)?.to_owned(),
@@ -235,6 +259,12 @@ impl Record {
     #[must_use]
     pub const fn seniority(&self) -> Seniority {
         self.seniority
+    }
+
+    /// The member's run.
+    #[must_use]
+    pub const fn run(&self) -> Run {
+        self.run
     }
 
     /// Whether the record says that the member has left.

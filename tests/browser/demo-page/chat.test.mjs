@@ -8,7 +8,10 @@ import { PHONE, TRANSPORTS, isLinkedBy, leaveAndReturn, options, shoot, shows, s
 
 const lab = stage()
 const texts = ({ page }) => page.evaluate(() => [...document.querySelectorAll('#messages .text')].map(text => text.textContent))
-const has = (one, expected) => until(`the chat has ${expected}`, async () => `${await texts(one)}` === `${expected}`)
+async function has (one, expected) {
+  await until(`the chat has ${expected}`, async () => (await texts(one)).length === expected.length)
+  assert.deepEqual(await texts(one), expected)
+}
 
 async function writeTo ({ page }, name) {
   await unfold(page, 'twin')

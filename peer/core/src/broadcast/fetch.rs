@@ -170,7 +170,7 @@ impl Broadcast {
         let end = self.end_of_patience(clocks, neighbors, id, log);
         let due = next_want.into_iter().chain(end).min();
         // The application waits for a WANT only if that is likely to be answered.
-        let is_awaited = log.fetch.is_some_and(|fetch| {
+        let is_awaited = log.fetch.filter(|_| !id.is_latest()).is_some_and(|fetch| {
             log.remotes
                 .get(&fetch.link)
                 .is_some_and(|remote| remote.failures == 0)
@@ -269,6 +269,9 @@ impl Broadcast {
 
     /// The neighbour that gets the log's next WANT, and when.
     fn next_to_ask(&self, now: Mono, id: LogId, log: &Log) -> Option<(LinkId, Mono)> {
+        if !self.logs.is_wanted(id) {
+            return None;
+        }
         // Thousands of logs may wait for the same allowance, so each tries again at its own time.
         let later = |longest: Duration| now + longest.mul_f32(0.1 + (id.0 % 900) as f32 / 1000.0);
         let is_backed = self.is_backed(log);
@@ -337,7 +340,11 @@ impl Broadcast {
             after: log.have,
             // A gap in a latest log may be for messages that later ones have replaced.
             through: gap_end.filter(|_| !id.is_latest()).unwrap_or(u64::MAX),
-            since_ms: if has_begun { 0 } else { since_ms },
+            since_ms: if has_begun || id.is_latest() {
+                0
+            } else {
+                since_ms
+            },
         };
         self.out.push(send(link, want));
         let Some(remote) = log.remotes.get_mut(&link) else {
@@ -515,7 +522,7 @@ impl Broadcast {
             return;
         };
         let oldest_ms = clocks.wall_ms.saturating_sub(ms(KEPT_FOR));
-        log.trim(|_, oldest| oldest.way.born_ms < oldest_ms);
+        log.trim(|_, oldest| !want.log.is_latest() && oldest.way.born_ms < oldest_ms);
         let (entries, through) = log.answer(want);
         let through = if entries.is_empty() {
             log.have

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::place::{Lane, LogId};
+use easypeers_proto::wire::frame::Way;
 
 use super::Output;
 use super::log::{Log, weight};
@@ -42,6 +43,15 @@ pub struct Delivery {
 }
 
 impl Delivery {
+    pub(super) fn new(message: &Arc<Signed>, way: Way) -> Self {
+        Self {
+            message: Arc::clone(message),
+            hops: way.hops,
+            born_ms: way.born_ms,
+            data: None,
+        }
+    }
+
     fn is_complete(&self) -> bool {
         self.data.is_some() || !self.message.is_manifest()
     }
@@ -124,7 +134,7 @@ impl Inbox {
     }
 
     /// Delivers a message whose turn in its lane has come, unless it takes part in a merge.
-    pub(super) fn deliver(&mut self, now: Mono, id: LogId, new: Delivery, out: &mut Vec<Output>) {
+    fn deliver(&mut self, now: Mono, id: LogId, new: Delivery, out: &mut Vec<Output>) {
         match &mut self.merge {
             Some(merge) if now < merge.began + FULL_MERGE_TIME || merge.logs.contains(&id) => {
                 merge
@@ -149,6 +159,13 @@ impl Inbox {
             held: Vec::new(),
         });
         merge.logs.extend(log.filter(|id| !merge.logs.contains(id)));
+    }
+
+    /// Whether a message of this log waits here.
+    pub(super) fn holds(&self, id: LogId) -> bool {
+        let mut merged = self.merge.iter().flat_map(|merge| &merge.held);
+        self.lanes.keys().any(|(of, _)| *of == id)
+            || merged.any(|held| held.message.log == Some(id))
     }
 
     pub(super) fn set_awaited(&mut self, id: LogId, is_awaited: bool) {

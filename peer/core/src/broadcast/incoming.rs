@@ -49,9 +49,14 @@ impl Broadcast {
             true => ms(super::KEPT_FOR),
             false => 0,
         };
+        let is_current = message
+            .log
+            .is_some_and(|id| self.logs.present.contains_key(&id));
         if is_known {
             Some(Refusal::Duplicate)
-        } else if !is_timely(now.wall_ms, message, kept_ms) {
+        } else if !(is_current && message.way.is_fetched
+            || is_timely(now.wall_ms, message, kept_ms))
+        {
             Some(Refusal::OtherTime)
         } else {
             let context = self.context(now.mono, neighbors, message);
@@ -135,7 +140,7 @@ impl Broadcast {
         arrival: &Arrival,
         must_flood: bool,
     ) {
-        let (now, start) = (clocks.mono, self.logs.start(clocks));
+        let (now, wanted_ms) = (clocks.mono, self.logs.wanted_ms(clocks, id));
         let &Arrival {
             link,
             way,
@@ -161,7 +166,7 @@ impl Broadcast {
         // Once we have settled, a neighbour cannot hide a message by claiming that it is old.
         let is_settled = self.first_link.is_some_and(|at| now >= at + SETTLING_TIME);
         let signed_ms = Some(message.time_ms).filter(|_| is_settled && !way.is_fetched);
-        if way.born_ms.max(signed_ms.unwrap_or(0)) >= start.wanted_ms {
+        if way.born_ms.max(signed_ms.unwrap_or(0)) >= wanted_ms {
             log.wanted_from = Some(log.wanted_from.unwrap_or(u64::MAX).min(message.sequence));
         }
         let is_wanted = log.wanted_from.is_some_and(|first| first <= message.sequence)
@@ -183,10 +188,11 @@ impl Broadcast {
             if let Some(outlet) = self.outlets.get_mut(&link) {
                 outlet.served_at = now;
             }
-            if is_wanted && (is_missed || now < self.relinks_until) {
-                self.inbox.merge(now, now, Some(id));
-            } else if is_wanted {
+            let is_catching_up = is_missed || now < self.relinks_until;
+            if is_wanted && !is_catching_up {
                 self.expect_losses(now);
+            } else if is_wanted && !id.is_latest() {
+                self.inbox.merge(now, now, Some(id));
             }
         }
         // Most neighbours have a message that we have missed, and the others see our position.
@@ -204,7 +210,7 @@ impl Broadcast {
 
     /// Keeps a message in its log.
     pub(super) fn store(&mut self, clocks: Now, id: LogId, message: &Arc<Signed>, way: Way) {
-        let wanted_ms = self.logs.start(clocks).wanted_ms;
+        let wanted_ms = self.logs.wanted_ms(clocks, id);
         if message.kind == Kind::Bridged {
             self.seen.insert(clocks.mono, message.id, ());
         }
@@ -227,34 +233,30 @@ impl Broadcast {
 
     /// Starts a message on its way to the application.
     fn receive(&mut self, clocks: Now, neighbors: &Neighbors, id: LogId, arrival: &Arrival) {
-        let delivery = Delivery {
-            message: Arc::clone(&arrival.message),
-            hops: arrival.way.hops,
-            born_ms: arrival.way.born_ms,
-            data: None,
-        };
-        if arrival.message.is_manifest() {
-            self.large.start(clocks.mono, arrival, &mut self.out);
-            let others = neighbors.others(Some(arrival.link));
-            self.large
-                .add_readers(clocks.mono, &arrival.message, neighbors, others);
+        let (delivery, is_whole) = (
+            Delivery::new(&arrival.message, arrival.way),
+            !arrival.message.is_manifest(),
+        );
+        if !is_whole && self.logs.is_wanted(id) {
+            self.download(clocks, neighbors, arrival);
         }
         if !id.is_latest() {
             self.inbox.add(id, delivery);
-        } else if !arrival.message.is_manifest() {
-            self.deliver_latest(clocks.mono, id, delivery);
+        } else if is_whole {
+            self.deliver_latest(id, delivery);
         }
     }
 
-    fn deliver_latest(&mut self, now: Mono, id: LogId, delivery: Delivery) {
-        if (self.logs.get_mut(id)).is_some_and(|log| log.show_latest(&delivery.message)) {
-            self.inbox.deliver(now, id, delivery, &mut self.out);
-        }
+    /// Fetches the pieces of a large message, and offers them to the other neighbours.
+    pub(super) fn download(&mut self, clocks: Now, neighbors: &Neighbors, arrival: &Arrival) {
+        self.large.start(clocks.mono, arrival, &mut self.out);
+        let others = neighbors.others(Some(arrival.link));
+        (self.large).add_readers(clocks.mono, &arrival.message, neighbors, others);
     }
 
     /// Delivers what a change of this log allows, and tells the neighbours our position.
     pub(super) fn on_progress(&mut self, clocks: Now, id: LogId) {
-        let wanted_ms = self.logs.start(clocks).wanted_ms;
+        let wanted_ms = self.logs.wanted_ms(clocks, id);
         if let Some(log) = self.logs.get_mut(id) {
             log.advance(wanted_ms);
             self.inbox.release(clocks.mono, id, log, &mut self.out);
@@ -279,7 +281,7 @@ impl Broadcast {
             return;
         };
         if id.is_latest() {
-            self.deliver_latest(clocks.mono, id, whole);
+            self.deliver_latest(id, whole);
         } else if self.inbox.take(id, &whole.message).is_some() {
             self.inbox.add(id, whole);
             self.release(clocks.mono, id);

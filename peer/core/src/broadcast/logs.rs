@@ -5,8 +5,9 @@ use std::time::Duration;
 use easypeers_proto::crypto::place::LogId;
 
 use super::authors::AUTHOR_TTL;
-use super::log::Log;
+use super::log::{Entry, Log};
 use crate::map::Map;
+use crate::message::Signed;
 use crate::time::{Now, ms};
 
 /// How long members keep a broadcast for those that have missed it.
@@ -40,6 +41,10 @@ pub(super) struct Start {
 #[derive(Debug)]
 pub(super) struct Logs {
     pub(super) by_id: Map<LogId, Box<Log>>,
+    /// The latest logs of the members on the application's list.
+    pub(super) present: Map<LogId, ()>,
+    /// That list has room for all members.
+    pub(super) lists_everybody: bool,
     /// An upper bound for the bytes of all logs.
     bytes: usize,
     /// When we started, and how long before that the application has been in the room.
@@ -54,6 +59,8 @@ impl Logs {
     pub(super) fn new(started_ms: u64, history: Duration) -> Self {
         Self {
             by_id: Map::default(),
+            present: Map::default(),
+            lists_everybody: false,
             bytes: 0,
             started_ms,
             head_start: Duration::ZERO,
@@ -88,13 +95,37 @@ impl Logs {
         }
     }
 
+    /// The time from which the application wants the messages of this log.
+    pub(super) fn wanted_ms(&self, now: Now, id: LogId) -> u64 {
+        match id.is_latest() {
+            true => 0,
+            false => self.start(now).wanted_ms,
+        }
+    }
+
+    /// Whether the application wants messages of this log now.
+    pub(super) fn is_wanted(&self, id: LogId) -> bool {
+        !id.is_latest() || !self.lists_everybody || self.present.contains_key(&id)
+    }
+
+    /// Whether this message is a current value of ours or of a listed member.
+    pub(super) fn is_current(&self, message: &Signed) -> bool {
+        let id = message.log.filter(|id| id.is_latest());
+        id.and_then(|id| {
+            self.get(id)
+                .filter(|log| log.is_own || self.present.contains_key(&id))
+        })
+        .is_some_and(|log| log.keeps(message.sequence))
+    }
+
     pub(super) const fn add_bytes(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_add(bytes);
     }
 
     fn trim(&mut self, most_bytes: usize, oldest_ms: u64) {
-        for log in self.by_id.values_mut() {
-            log.trim(|bytes, oldest| bytes > most_bytes || oldest.way.born_ms < oldest_ms);
+        for (id, log) in self.by_id.iter_mut() {
+            let is_old = |entry: &Entry| !id.is_latest() && entry.way.born_ms < oldest_ms;
+            log.trim(|bytes, oldest| bytes > most_bytes || is_old(oldest));
         }
         self.bytes = self.by_id.values().map(|log| log.bytes).sum();
     }
@@ -120,13 +151,19 @@ impl Logs {
         largest.map(|(id, _)| *id).filter(|_| age_ms == 0)
     }
 
-    /// Drops the messages that are too old, and forgets the logs that have long been silent.
+    /// Drops the messages that are too old, and forgets the logs that have long been silent. A latest
+    /// log stays whole for as long as its author is present.
     pub(super) fn expire(&mut self, now: Now) {
         let ttl = match self.by_id.len() > CROWDED_LOGS {
             true => AUTHOR_TTL,
             false => POSITION_TTL,
         };
-        self.by_id.retain(|_, log| {
+        self.by_id.retain(|id, log| {
+            if id.is_latest() {
+                return log.is_own
+                    || self.present.contains_key(id)
+                    || now.mono < log.changed + KEPT_FOR;
+            }
             let stays = log.is_own || now.mono < log.changed + ttl;
             if !stays {
                 let born_ms = log.born_ms.min(now.wall_ms.saturating_sub(ms(ttl)));

@@ -35,13 +35,14 @@
 //!
 //! - `log` and `logs` keep the messages.
 //! - `incoming` accepts a message, within the rate limits of `authors` and `strangers`, and `inbox`
-//!   gives it to the application in order.
+//!   gives it to the application in order. `current` does that for values with `latest`.
 //! - `paths` chooses where it is pushed, by the load that `traffic` measures.
 //! - `positions` and `fetch` find and repair losses.
 //! - `publisher`, `outgoing` and `handover` send our own messages and see them confirmed.
 //! - `large` transfers pieces.
 
 mod authors;
+mod current;
 mod fetch;
 mod handover;
 mod inbox;
@@ -255,7 +256,8 @@ impl Broadcast {
         }
         self.run_timers(clocks, neighbors, Some(now));
         self.tell_due(clocks, now);
-        self.large.on_timeout(now, neighbors, &mut self.out);
+        let is_current = |message: &Signed| self.logs.is_current(message);
+        (self.large).on_timeout(now, neighbors, &is_current, &mut self.out);
     }
 
     /// Skips the large messages that were lost, and brings the logs and the inbox within their
@@ -487,9 +489,9 @@ impl Broadcast {
         times.any(|since_ms| since_ms <= time_ms)
     }
 
-    /// Records how far the application has got in each log.
+    /// Records how far the application has got in each ordered log.
     pub(crate) fn delivered(&self, now: Now) -> Delivered {
-        let known = self.logs.by_id.iter().filter(|(_, log)| log.have > 0);
+        let known = (self.logs.by_id.iter()).filter(|(id, log)| log.have > 0 && !id.is_latest());
         Delivered {
             logs: known.map(|(id, log)| (*id, log.have)).collect(),
             since_ms: self.logs.start(now).promised_ms,
@@ -512,7 +514,7 @@ impl Broadcast {
         }
     }
 
-    /// Notes that a member has left the room, so that its messages should not wait long for the
+    /// Notes that a member has vanished, so that its messages should not wait long for the
     /// pieces of an earlier one.
     pub(crate) fn on_author_gone(&mut self, author: PeerId) {
         for blocker in self.inbox.blockers() {
@@ -520,6 +522,15 @@ impl Broadcast {
                 self.large.on_author_gone(&blocker.id);
             }
         }
+    }
+
+    /// Whether the application still waits for a message of this log, which ends with this number.
+    pub(crate) fn has_more_of(&self, id: LogId, end: u64) -> bool {
+        self.logs.get(id).map_or(0, |log| log.have.max(log.excused)) < end || self.inbox.holds(id)
+    }
+
+    pub(crate) const fn set_lists_everybody(&mut self, lists_everybody: bool) {
+        self.logs.lists_everybody = lists_everybody;
     }
 
     /// Whether we may publish another large broadcast of this size now.

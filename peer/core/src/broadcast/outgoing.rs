@@ -117,7 +117,7 @@ impl Broadcast {
         }
         self.store(clocks, id, message, way);
         if let Some(log) = self.logs.get_mut(id).filter(|_| id.is_latest()) {
-            log.show_latest(message);
+            log.show_latest(message, true);
         }
         self.mark_stale(clocks.mono, id, |_| true);
         // In an empty room, nobody needs a channel's values, unless a member is only away.

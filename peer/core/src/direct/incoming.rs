@@ -183,6 +183,7 @@ fn delivery(last: &Arrived<'_>, bytes: Vec<u8>) -> Option<Delivery> {
     Some(Delivery {
         id: last.id(),
         from: last.run.0,
+        epoch: last.run.1,
         stream: last.run.2,
         payload: match last.content {
             Content::Text => Payload::Text(String::from_utf8(bytes).ok()?),

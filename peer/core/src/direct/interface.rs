@@ -102,6 +102,8 @@ pub struct Delivery {
     pub id: MessageId,
     /// The sender, authenticated by a signature or by the link.
     pub from: PeerId,
+    /// The sender's run.
+    pub(crate) epoch: u64,
     /// The stream, which is 0 for a plain message. In any other stream, the payload consists of
     /// items, which are the encoded messages of a channel or a request.
     pub stream: u32,

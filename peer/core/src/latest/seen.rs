@@ -9,7 +9,7 @@
 //! reliable copies may be queued behind any number of other values.
 
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::item::{Item, ItemKind};
+use easypeers_proto::wire::item::Item;
 
 use super::{MAX_DATAGRAM_KEYS, MAX_RELIABLE_BACKLOG};
 use crate::map::Map;
@@ -21,6 +21,9 @@ const MIN_REMEMBERED_KEYS: usize = MAX_RELIABLE_BACKLOG + 2 * MAX_DATAGRAM_KEYS;
 /// How many senders are remembered. At the limit we forget the one that has been silent longest,
 /// preferring one that has sent no datagram.
 const MAX_REMEMBERED_SENDERS: usize = 128;
+
+/// Numbers are stored doubled, with this bit while the application has their values.
+const IS_SHOWN: u64 = 1;
 
 /// The highest number for each key id, in two generations. When the newer generation is full, it
 /// replaces the older one.
@@ -60,12 +63,8 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// Records an item that has arrived, and returns whether to deliver it. Items other than
-    /// messages with a key are always delivered.
+    /// Records a value that has arrived, and returns whether to deliver it.
     pub fn is_new(&mut self, from: PeerId, item: &Item<'_>, is_datagram: bool) -> bool {
-        if item.kind != ItemKind::Message || item.id == 0 {
-            return true;
-        }
         if self.senders.len() >= MAX_REMEMBERED_SENDERS && !self.senders.contains_key(&from) {
             self.forget_one();
         }
@@ -75,13 +74,25 @@ impl Seen {
         self.values = self.values.saturating_add(1);
         sender.heard = self.values;
         let newest = (sender.by_datagram.get(item.id)).max(sender.reliable.get(item.id));
-        let is_new = Some(item.number) > newest;
+        let number = item.number << 1 | IS_SHOWN;
+        let is_new = Some(number) > newest;
         match (is_new, is_datagram) {
-            (true, true) => sender.by_datagram.set(item.id, item.number),
-            (true, false) => sender.reliable.set(item.id, item.number),
+            (true, true) => sender.by_datagram.set(item.id, number),
+            (true, false) => sender.reliable.set(item.id, number),
             (false, _) => {}
         }
         is_new
+    }
+
+    /// Lets this sender's newest values pass once more, because the application forgets them.
+    pub fn on_leave(&mut self, from: PeerId) {
+        if let Some(sender) = self.senders.get_mut(&from) {
+            for Numbers { newer, older } in [&mut sender.by_datagram, &mut sender.reliable] {
+                for number in newer.values_mut().chain(older.values_mut()) {
+                    *number &= !IS_SHOWN;
+                }
+            }
+        }
     }
 
     fn forget_one(&mut self) {

@@ -104,6 +104,7 @@ impl World {
             near: &self.near,
             far: self.members.len() - self.near.len(),
             backlog: self.queue.len(),
+            moving_keys: 0,
         };
         self.values.send(self.now, value, (key, self.calls), around);
         self.last.insert(key, (self.calls, to));
@@ -194,7 +195,13 @@ impl World {
                 .poll_timeout()
                 .is_some_and(|due| due <= self.now)
             {
-                self.values.advance(self.now, &self.near);
+                let around = Around {
+                    near: &self.near,
+                    far: self.members.len() - self.near.len(),
+                    backlog: self.queue.len(),
+                    moving_keys: 0,
+                };
+                self.values.advance(self.now, around);
             }
             while let Some(next) = self
                 .under_way

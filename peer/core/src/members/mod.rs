@@ -74,7 +74,7 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::key::Key;
 use easypeers_proto::crypto::pass::Pass;
-use easypeers_proto::crypto::record::{Claims, Record, Seniority};
+use easypeers_proto::crypto::record::{Claims, Record, Run, Seniority};
 use easypeers_proto::crypto::{Identity, Signature};
 use easypeers_proto::wire::frame::{Frame, Present, Report, Roster};
 use easypeers_proto::{InfoHash, PeerId};
@@ -150,6 +150,8 @@ fn prefix(address: PeerId) -> [u8; 4] {
 #[derive(Debug)]
 pub struct Members {
     pub(crate) former: former::Former,
+    /// Where our logs end, for our goodbye.
+    pub(crate) log_ends: [u64; 2],
     identity: Arc<Identity>,
     topic: InfoHash,
     /// Our latest record.
@@ -201,6 +203,7 @@ impl Members {
     #[must_use]
     pub fn new(
         now: Now,
+        epoch: u64,
         identity: Arc<Identity>,
         topic: InfoHash,
         name: &str,
@@ -212,7 +215,13 @@ impl Members {
             own: Record::sign(
                 &identity,
                 &topic,
-                Claims::new(now.wall_ms, Some((name, profile))),
+                Claims {
+                    run: Run {
+                        epoch,
+                        log_ends: [0; 2],
+                    },
+                    ..Claims::new(now.wall_ms, Some((name, profile)))
+                },
             )
             .into(),
             identity,
@@ -228,6 +237,7 @@ impl Members {
             outdated: None,
             may_sign_at: Mono::ZERO,
             former: former::Former::default(),
+            log_ends: [0; 2],
             list: List::default(),
             is_partial: false,
             has_forgotten: false,
@@ -284,6 +294,12 @@ impl Members {
     /// Whether this member is not listed and we know of no goodbye from it.
     pub(crate) fn is_lost(&self, address: PeerId) -> bool {
         (self.list.get(address)).is_none_or(|entry| !entry.is_listed() && !entry.record.has_left())
+    }
+
+    /// The run that this member's goodbye has ended.
+    pub(crate) fn goodbye_of(&self, address: PeerId) -> Option<Run> {
+        let record = &self.list.get(address)?.record;
+        record.has_left().then(|| record.run())
     }
 
     /// Why a member has just left the list.
@@ -668,6 +684,10 @@ impl Members {
                 entered_ms: self.entered_ms,
                 is_in: self.entering.is_in,
                 can_host: self.can_host,
+            },
+            run: Run {
+                log_ends: self.log_ends,
+                ..self.own.run()
             },
             proof: self.proof,
             pass: self.pass.clone(),

@@ -6,6 +6,8 @@
 //! it has a copy.
 
 use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::crypto::record::Run;
 use easypeers_proto::{MessageId, PeerId};
 
 use super::Mesh;
@@ -147,6 +149,44 @@ impl Mesh {
     /// Notes that a member has left the room, so that it will send no more pieces.
     pub(crate) fn on_author_gone(&mut self, author: PeerId) {
         self.broadcast.on_author_gone(author);
+    }
+
+    /// Notes that the application's list has another run of this member, with the `new` epoch, or
+    /// none any more.
+    pub(crate) fn set_run(&mut self, now: Now, member: PeerId, old: Option<u64>, new: Option<u64>) {
+        if let Some(epoch) = old {
+            self.broadcast.hide(now, LogId::new(member, epoch, true));
+        }
+        if let Some(epoch) = new {
+            let id = LogId::new(member, epoch, true);
+            self.broadcast.show(now, &self.neighbors, id);
+            self.route_broadcasts(now);
+            self.due = self.deadline();
+        }
+    }
+
+    /// Sets whether the application's list has room for all members. If not, it also gets the
+    /// values of authors that it does not list.
+    pub(crate) const fn set_lists_everybody(&mut self, lists_everybody: bool) {
+        self.broadcast.set_lists_everybody(lists_everybody);
+    }
+
+    /// Whether broadcasts of a run that has ended are on their way to the application. Those that
+    /// we lack count only if they `may_arrive`.
+    pub(crate) fn has_more_of(&self, member: PeerId, run: Run, may_arrive: bool) -> bool {
+        [false, true]
+            .into_iter()
+            .zip(run.log_ends)
+            .any(|(is_latest, end)| {
+                let id = LogId::new(member, run.epoch, is_latest);
+                self.broadcast
+                    .has_more_of(id, if may_arrive { end } else { 0 })
+            })
+    }
+
+    /// How many `latest` keys of other members keep getting new values.
+    pub(crate) fn moving_keys(&self, now: Now) -> usize {
+        self.broadcast.moving_keys(now)
     }
 
     /// Stops offering a broadcast to neighbours.

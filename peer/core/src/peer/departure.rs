@@ -72,7 +72,7 @@ impl Peer {
     /// [`deliver_rest`](Self::deliver_rest) and [`leave`](Self::leave).
     pub fn depart(&mut self, now: Now, call: Call, around: &dyn Surroundings) {
         self.set_time(now);
-        self.members.leave();
+        self.say_goodbye();
         self.find_host();
         self.departure.waiting = Some((call, now.mono));
         // The goodbye must be queued on each link before the PING that asks the neighbour to

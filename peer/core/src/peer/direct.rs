@@ -227,6 +227,7 @@ impl Peer {
                 let origin = Origin {
                     id: delivery.id,
                     from: delivery.from,
+                    epoch: delivery.epoch,
                     user: delivery.user,
                     is_direct: true,
                     is_late: delivery.is_late,

@@ -182,6 +182,7 @@ mod tests {
         Origin {
             id: MessageId::new([0; 20]),
             from: PeerId::new([from; 20]),
+            epoch: 0,
             user: None,
             is_direct: false,
             is_late: false,

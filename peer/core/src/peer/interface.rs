@@ -202,6 +202,8 @@ pub struct Origin {
     /// The id of the broadcast or the direct message.
     pub id: MessageId,
     pub from: PeerId,
+    /// The sender's run, which changes when the sender restarts.
+    pub(super) epoch: u64,
     /// Which user wrote the message, since several users can have one address in turn.
     pub(super) user: Option<UserMark>,
     pub is_direct: bool,

@@ -140,6 +140,7 @@ impl Peer {
     /// Whether this member's `join` has not been reported yet, and can still be expected.
     pub(super) fn awaits_join(&self, member: PeerId) -> bool {
         !self.is_shown(member)
+            && !self.presence.is_leaving(member)
             && !self.members.former.is_introduced(member)
             && (!self.members.is_partial() || self.has_passes())
     }
@@ -206,6 +207,7 @@ impl Peer {
         let origin = Origin {
             id: MessageId::new([0; 20]),
             from: self.me,
+            epoch: 0,
             user: None,
             is_direct: true,
             is_late: false,
@@ -248,9 +250,7 @@ impl Peer {
                 _ => self.out.push_back(Output::Rejected),
             }
         }
-        if is_for_application
-            && let Some(body) = self.without_stale_values(origin.from, body, false)
-        {
+        if is_for_application && let Some(body) = self.without_stale_values(origin, body, false) {
             self.out.push_back(Output::Items(origin, body));
         }
     }
@@ -276,7 +276,9 @@ impl Peer {
             }
             members::Output::Leave(record) => {
                 // Without a tracker, it may be this peer that is cut off.
-                if self.room.election.count.others.is_some() {
+                if self.room.election.count.others.is_some()
+                    && self.members.is_lost(record.address())
+                {
                     self.mesh.on_author_gone(record.address());
                 }
                 // If we have no link, the member cannot have said goodbye. We have merely lost
@@ -352,7 +354,7 @@ impl Peer {
             self.note_unblocked(address);
         }
         self.room.unlisted_host.take_if(|host| *host == address);
-        self.out.push_back(Output::Listed(record));
+        self.list(record);
         self.early.on_listed(address);
         self.has_new_records = true;
     }
@@ -366,7 +368,7 @@ impl Peer {
                 self.room.unlisted_host = Some(address);
                 self.find_host();
             }
-            false => self.out.push_back(Output::Unlisted(address)),
+            false => self.unlist(address),
         }
     }
 }

@@ -8,16 +8,17 @@
 #[cfg(test)]
 mod tests;
 
+use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Content;
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::frame::Latest;
-use easypeers_proto::wire::item::Item;
-use easypeers_proto::{MessageId, PeerId};
+use easypeers_proto::wire::item::{Item, ItemKind};
 
 use super::{Answer, Body, Call, Encoded, Origin, Output, Peer, Surroundings};
 use crate::direct::{Outcome, QUEUE_BYTES};
-use crate::latest::{self, Around, Value};
-use crate::mesh::Neighbor;
+use crate::latest::{self, Around, Value, Values};
+use crate::mesh::{Near, Neighbor};
+use crate::time::Mono;
 
 /// Datagrams that are addressed only to us are dropped while the application has this many unread
 /// bytes. Their reliable copies arrive once it has read more.
@@ -30,28 +31,29 @@ impl Peer {
     /// Sends a value, by datagram if enough of its receivers are neighbours that accept datagrams
     /// (`near`).
     pub(super) fn send_latest(&mut self, value: Value, call: Call) {
-        let near = self.mesh.near();
-        let listed = near
-            .iter()
-            .filter(|neighbor| self.members.get(neighbor.peer).is_some());
-        // The members that datagrams do not reach.
-        let far = self.members.list().count().saturating_sub(listed.count());
-        let backlog = self.sender.keyed().saturating_add(self.callers.keyed());
-        let around = Around {
-            near: &near,
-            far,
-            backlog,
-        };
-        self.values.is_slowed = self.mesh.is_paused();
-        self.values.send(self.now.mono, value, call, around);
-        self.handle_latest_outputs();
+        self.with_values(|values, now, around| values.send(now, value, call, around));
     }
 
     pub(super) fn advance_latest(&mut self) {
         if (self.values.poll_timeout()).is_some_and(|due| due <= self.now.mono) {
-            self.values.advance(self.now.mono, &self.mesh.near());
-            self.handle_latest_outputs();
+            self.with_values(|values, now, around| values.advance(now, around));
         }
+    }
+
+    /// Lets `act` use [`Values`], and carries out what that decides.
+    fn with_values(&mut self, act: impl FnOnce(&mut Values<Call>, Mono, Around<'_>)) {
+        let near = self.mesh.near();
+        let is_listed = |neighbor: &&Near| self.members.get(neighbor.peer).is_some();
+        let listed = near.iter().filter(is_listed).count();
+        let around = Around {
+            near: &near,
+            far: self.members.list().count().saturating_sub(listed),
+            backlog: self.sender.keyed().saturating_add(self.callers.keyed()),
+            moving_keys: self.mesh.moving_keys(self.now),
+        };
+        self.values.is_slowed = self.mesh.is_paused();
+        act(&mut self.values, self.now.mono, around);
+        self.handle_latest_outputs();
     }
 
     /// Queues the reliable copy of each key's last value now, so that a flush or a goodbye waits
@@ -92,12 +94,6 @@ impl Peer {
             item,
         } = value;
         let Some(to) = to else {
-            // If everybody has left since the datagram was sent, the reliable copy would wait for a
-            // link and delay any flush.
-            let is_alone = self.members.list().next().is_none();
-            if calls.is_empty() && is_alone && self.mesh.neighbors().next().is_none() {
-                return;
-            }
             let (lane, data) = (Lane(stream), (Content::Binary, item));
             return self
                 .sender
@@ -126,6 +122,7 @@ impl Peer {
         let origin = Origin {
             id: NO_ID,
             from: from.peer,
+            epoch: from.epoch,
             user: self.user_at(from.link),
             is_direct,
             is_late: false,
@@ -139,8 +136,7 @@ impl Peer {
             return;
         }
         self.release_held(from.peer, around);
-        if let Some(body) = self.without_stale_values(from.peer, Body::Bytes(items.to_vec()), true)
-        {
+        if let Some(body) = self.without_stale_values(origin, Body::Bytes(items.to_vec()), true) {
             self.out.push_back(Output::Items(origin, body));
         }
         if is_direct {
@@ -150,18 +146,21 @@ impl Peer {
         }
     }
 
-    /// Removes the values that are duplicates, or older than one already delivered. Returns `None`
-    /// if no item is left.
+    /// Removes the values that are duplicates, older than one already delivered, or not current.
+    /// Returns `None` if no item is left.
     pub(super) fn without_stale_values(
         &mut self,
-        from: PeerId,
+        origin: Origin,
         body: Body,
         is_datagram: bool,
     ) -> Option<Body> {
         let items = || Item::decode_all(body.as_bytes()).flatten();
         let mut kept: Option<Vec<u8>> = None;
         for (at, item) in items().enumerate() {
-            match (self.seen.is_new(from, &item, is_datagram), &mut kept) {
+            let is_new = item.kind != ItemKind::Message
+                || item.id == 0
+                || (self.is_current(origin) && self.seen.is_new(origin.from, &item, is_datagram));
+            match (is_new, &mut kept) {
                 (true, Some(kept)) => kept.extend(item.encode()),
                 (false, None) => {
                     kept = Some(items().take(at).flat_map(|item| item.encode()).collect())

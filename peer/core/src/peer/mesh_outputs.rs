@@ -262,22 +262,27 @@ impl Peer {
         self.signer
             .places
             .follow(message.clock_ms(), self.now.wall_ms);
-        let mut unblocked = self.unblocked.iter();
-        if unblocked.any(|&(member, since_ms)| member == message.origin && born_ms < since_ms)
-            || born_ms < self.renewal.readmitted_ms
-        {
-            return;
-        }
         let origin = Origin {
             id: message.id,
             from: message.origin,
+            epoch: message.epoch,
             user: message.user,
             is_direct: false,
             is_late: false,
         };
+        let is_withheld = |&(member, since_ms): &_| member == origin.from && born_ms < since_ms;
+        let is_wanted = match message.is_ordered() {
+            true => {
+                born_ms >= self.renewal.readmitted_ms && !self.unblocked.iter().any(is_withheld)
+            }
+            false => self.is_current(origin),
+        };
+        if !is_wanted {
+            return;
+        }
         let may_be_lost = self.lacks_author_pass(origin)
             && message.lane != super::sender::STATE_LANE
-            && message.log.is_some_and(|log| !log.is_latest())
+            && message.is_ordered()
             && self.mesh.was_missed(self.now, born_ms)
             && around.allows(origin.from);
         if message.lane == Lane::PLAIN {

@@ -75,6 +75,7 @@ pub mod keep;
 mod latest;
 mod mesh_outputs;
 mod pacer;
+mod presence;
 mod renewal;
 mod requests;
 mod room;
@@ -108,6 +109,7 @@ pub use self::interface::{
     Turn,
 };
 use self::pacer::Pacer;
+use self::presence::Presence;
 use self::renewal::Renewal;
 use self::requests::Requests;
 pub use self::requests::{MAX_REQUESTS, Refusal, is_for_host};
@@ -162,6 +164,7 @@ pub struct Peer {
     callers: Callers,
     values: Values<Call>,
     seen: Seen,
+    presence: Presence,
     requests: Requests,
     early: EarlyMessages,
     renewal: Renewal,
@@ -213,7 +216,7 @@ impl Peer {
         );
         let mut mesh = Mesh::new(settings.mesh);
         mesh.resume(now, delivered);
-        let mut members = Members::new(now, Arc::clone(&identity), topic, name, profile);
+        let mut members = Members::new(now, epoch, Arc::clone(&identity), topic, name, profile);
         let key = settings.documents.lock().key.clone();
         let mut room = Room::new(me, settings.documents, settings.generation);
         if let Some(key) = key {
@@ -237,6 +240,7 @@ impl Peer {
             callers: Callers::default(),
             values: Values::new(seed ^ epoch),
             seen: Seen::default(),
+            presence: Presence::default(),
             requests: Requests::default(),
             early: EarlyMessages::default(),
             renewal: Renewal::default(),
@@ -629,6 +633,7 @@ impl Peer {
                 Step::Room
             }
             Step::Room => {
+                self.advance_presence();
                 self.advance_search();
                 self.advance_room(around);
                 Step::Directs
@@ -711,6 +716,7 @@ impl Peer {
             self.values.poll_timeout(),
             self.requests.deadline(),
             self.early.deadline(),
+            self.presence.deadline(self.now.mono),
             self.passes_deadline(),
             self.sender.deadline(),
             self.pacer.deadline(),
@@ -748,7 +754,7 @@ impl Peer {
     /// The last step of leaving: says goodbye, and fails the calls whose messages are unsent. The
     /// driver then closes the links.
     pub fn leave(&mut self) {
-        self.members.leave();
+        self.say_goodbye();
         self.sender.give_up();
         self.requests.give_up(&mut self.out);
     }

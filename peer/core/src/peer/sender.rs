@@ -117,8 +117,8 @@ pub(super) struct Sender {
     has_overtaken: bool,
     /// When this peer last had a link.
     last_linked: Mono,
-    /// The reliable copy of a `latest` value, which first went out as a datagram, was dropped for
-    /// lack of a link. The copy has no caller, so the next flush reports the failure.
+    /// The reliable copy of a `latest` value, which first went out as a datagram, has found no
+    /// link. The copy has no caller, so the next flush reports the failure.
     has_lost_copy: bool,
     /// The last other member has said goodbye. Sending on a channel succeeds without a receiver, so
     /// flushes no longer wait for channel values.
@@ -302,13 +302,16 @@ impl Sender {
                     // compare their states anyway. The caller needs no real id.
                     answer(&mut self.out, first.callers, &Ok(MessageId::new([0; 20])));
                 }
-                Some(Waiting::Message(first))
-                    if !is_linked && !is_for_nobody(first.lane, &first.callers) =>
-                {
-                    self.has_lost_copy |= first.callers.is_empty();
-                    answer(&mut self.out, first.callers, &Err(Failure::NoLink));
-                }
                 Some(Waiting::Message(mut first)) => {
+                    if !is_linked && !is_for_nobody(first.lane, &first.callers) {
+                        let callers = std::mem::take(&mut first.callers);
+                        self.has_lost_copy |= callers.is_empty();
+                        answer(&mut self.out, callers, &Err(Failure::NoLink));
+                        // The members fetch our current values when we are back.
+                        if first.latest.is_none() || first.lane == Lane::PLAIN {
+                            continue;
+                        }
+                    }
                     self.queue.fill_envelope(&mut first);
                     let data = first.data;
                     self.current = Some(Current {

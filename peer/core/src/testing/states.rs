@@ -423,7 +423,7 @@ pub fn run_members(bytes: &[u8]) {
         peer: identities[at].address(),
         epoch: 0,
     });
-    let mut members = Members::new(now, Arc::clone(&identities[0]), topic, "", "");
+    let mut members = Members::new(now, 0, Arc::clone(&identities[0]), topic, "", "");
     while !choices.is_empty() {
         super::count_step();
         choices.pass_time(&mut now);

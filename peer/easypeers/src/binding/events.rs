@@ -126,11 +126,8 @@ impl Entries {
                         continue;
                     }
                     let mut entry = on_channel(&batch.name, message);
-                    if at == 0 {
-                        // A tab that returns from the back-forward cache may receive broadcasts
-                        // again, and uses this id to drop the duplicates.
-                        entry.value["batch"] =
-                            (!batch.is_direct).then(|| batch.id.to_string()).into();
+                    if let Some((_, id)) = batch.key {
+                        entry.value["key"] = id.to_string().into();
                     }
                     self.ready.push_back(entry);
                 }

@@ -27,13 +27,7 @@ pub(super) fn small_value(batch: &ChannelBatch, at: usize) -> Option<Entry> {
         message.from,
         message.direct,
     );
-    // A tab that returns from the back-forward cache may receive broadcasts again, and uses this id
-    // to drop the duplicates.
-    let id = match (at, batch.is_direct) {
-        (0, false) => format!(r#","batch":"{}""#, batch.id),
-        (0, true) => r#","batch":null"#.to_owned(),
-        _ => String::new(),
-    };
+    let key = (batch.key).map_or_else(String::new, |(_, id)| format!(r#","key":"{id}""#));
     let role = if message.can_write {
         ""
     } else {
@@ -44,7 +38,7 @@ pub(super) fn small_value(batch: &ChannelBatch, at: usize) -> Option<Entry> {
         None => String::new(),
     };
     let json = format!(
-        r#"{{"name":{name},"from":"{from}","direct":{direct},"binary":false,"message":{text}{id}{role}{user}}}"#
+        r#"{{"name":{name},"from":"{from}","direct":{direct},"binary":false,"message":{text}{key}{role}{user}}}"#
     );
     Some(Entry::written("channel", json))
 }

@@ -49,7 +49,7 @@ pub(super) fn batch(
         .iter()
         .map(|item| item.body.len() + item.meta.len() + size_of::<Received<Value>>());
     Some(ChannelBatch {
-        id: origin.id,
+        key: Some((origin.from, items.first()?.id)).filter(|(_, id)| *id != 0),
         name: items.first()?.name.into(),
         messages: messages.collect(),
         bytes: sizes.sum(),

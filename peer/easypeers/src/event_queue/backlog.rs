@@ -3,13 +3,14 @@
 //! it has missed. `peer/js/backlog.js` does the same for JavaScript's listeners.
 //!
 //! A direct message stays until the buffer overflows, because its sender has already been told that
-//! it was delivered. A broadcast stays for at most [`BROADCAST_WAIT`]. The buffer applies no
-//! backpressure, because the application may never open a stream for these messages.
+//! it was delivered. A broadcast stays for at most [`BROADCAST_WAIT`], and a channel's value with
+//! `latest` until it is replaced or its author leaves. The buffer applies no backpressure, because the application may never open a stream for these messages.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::{EVENT_QUEUE, Queue, Wanted, weigh};
+use crate::PeerId;
 use crate::model::{Event, MAX_MESSAGE};
 use crate::rt::Clock;
 
@@ -27,13 +28,21 @@ const MAX_COUNTED_CHANNELS: usize = 256;
 
 #[derive(Debug)]
 struct Entry {
-    /// The message's position among direct messages and broadcasts together.
+    /// The message's position among all buffered messages.
     number: u64,
     arrived: Duration,
     event: Event,
 }
 
-/// Either the direct messages or the broadcasts, oldest first.
+/// The sender and the key of a channel's value with `latest`.
+const fn key_of(event: &Event) -> Option<(PeerId, u64)> {
+    match event {
+        Event::Channel(batch) => batch.key,
+        _ => None,
+    }
+}
+
+/// The direct messages, the broadcasts or the current values, oldest first.
 #[derive(Debug, Default)]
 struct Waiting {
     entries: VecDeque<Entry>,
@@ -62,6 +71,7 @@ impl Waiting {
 pub(super) struct Backlog {
     directs: Waiting,
     broadcasts: Waiting,
+    values: Waiting,
     count: u64,
     /// The number of dropped messages for each filter. The next stream with that filter reports
     /// them as lost.
@@ -72,6 +82,9 @@ pub(super) struct Backlog {
 impl Backlog {
     /// Buffers a message that no stream has taken.
     pub(super) fn keep(&mut self, clock: &Clock, event: Event) {
+        if let Some(key) = key_of(&event) {
+            self.forget_values(|other| other == key);
+        }
         self.count += 1;
         let (number, arrived) = (self.count, clock.now());
         self.waiting_for(&event).push(Entry {
@@ -82,8 +95,19 @@ impl Backlog {
         self.trim(arrived);
     }
 
+    /// Drops the values that `is_meant` selects by their sender and key.
+    pub(super) fn forget_values(&mut self, is_meant: impl Fn((PeerId, u64)) -> bool) {
+        let Waiting { entries, bytes } = &mut self.values;
+        entries.retain(|Entry { event, .. }| {
+            let goes = key_of(event).is_some_and(&is_meant);
+            *bytes -= if goes { weigh(event).0 } else { 0 };
+            !goes
+        });
+    }
+
     fn waiting_for(&mut self, event: &Event) -> &mut Waiting {
         match weigh(event).1 {
+            _ if key_of(event).is_some() => &mut self.values,
             true => &mut self.directs,
             false => &mut self.broadcasts,
         }
@@ -91,7 +115,9 @@ impl Backlog {
 
     fn trim(&mut self, now: Duration) {
         let since = now.saturating_sub(BROADCAST_WAIT);
-        while let Some(oldest) = self.broadcasts.pop_excess(since) {
+        while let Some(oldest) =
+            (self.broadcasts.pop_excess(since)).or_else(|| self.values.pop_excess(Duration::ZERO))
+        {
             self.count_loss(oldest);
         }
         while let Some(oldest) = self.directs.pop_excess(Duration::ZERO) {
@@ -128,10 +154,11 @@ impl Backlog {
             }
             !is_reported
         });
-        let mut lanes =
-            [&mut self.directs, &mut self.broadcasts].map(|lane| std::mem::take(lane).entries);
+        let mut lanes = [&mut self.directs, &mut self.broadcasts, &mut self.values]
+            .map(|lane| std::mem::take(lane).entries);
         let first = |lane: &VecDeque<Entry>| lane.front().map_or(u64::MAX, |entry| entry.number);
-        while let Some(entry) = lanes[usize::from(first(&lanes[1]) < first(&lanes[0]))].pop_front()
+        while let Some(entry) =
+            (lanes.iter_mut().min_by_key(|lane| first(lane))).and_then(VecDeque::pop_front)
         {
             match wanted.includes(&entry.event) {
                 true => queue.push(entry.event),

@@ -8,11 +8,11 @@ use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
+use easypeers_proto::PeerId;
 use easypeers_proto::crypto::pass::{MAX_USER, User};
 use easypeers_proto::crypto::record::{self, Record};
 use easypeers_proto::nickname::Nickname;
 use easypeers_proto::wire::item::{Format, Item, MAX_META, MAX_NAME};
-use easypeers_proto::{MessageId, PeerId};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Serialize, Serializer};
 
@@ -298,8 +298,8 @@ pub struct Received<T> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ChannelBatch {
-    /// The broadcast or the direct message that carried them.
-    pub id: MessageId,
+    /// The sender and the id of the key, if the batch is one value with `latest`.
+    pub(crate) key: Option<(PeerId, u64)>,
     /// The channel.
     pub name: Arc<str>,
     /// Each message, or why it cannot be read.

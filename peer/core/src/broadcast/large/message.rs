@@ -80,6 +80,8 @@ pub(super) struct LargeMessage {
     pub(super) timeouts: u8,
     /// The first source has said that it lacks the message.
     pub(super) is_refused: bool,
+    /// The author has vanished.
+    pub(super) is_orphan: bool,
     /// When the source's speed was last checked, and how many pieces we had then.
     last_speed_check: (Mono, usize),
     /// If that check replaced the source, the number of pieces that the old source sent in its last
@@ -112,6 +114,7 @@ impl LargeMessage {
             due: now + PIECE_TIMEOUT,
             timeouts: 0,
             is_refused: false,
+            is_orphan: false,
             last_speed_check: (now, 0),
             previous_source_pieces: 0,
             was_author_asked: false,
@@ -267,15 +270,29 @@ impl LargeMessage {
         indices
     }
 
-    /// Assembles the complete message for the application, and reports completion to all
-    /// neighbours.
-    pub(super) fn finish(&self, neighbors: &Neighbors, out: &mut Vec<Output>) -> Delivery {
+    /// Whether the author has vanished, no neighbour has the whole message, and no piece comes.
+    pub(super) fn is_abandoned(&self, now: Mono) -> bool {
+        self.is_orphan
+            && (now >= self.last_progress + PIECE_TIMEOUT || self.timeouts > 1)
+            && !self.readers.values().any(|reader| reader.is_done)
+    }
+
+    /// Assembles the complete message for the application.
+    pub(super) fn assemble(&self) -> Delivery {
         let mut data = Vec::with_capacity(self.size);
         for piece in &self.pieces {
             if let Piece::Received(bytes) = piece {
                 data.extend_from_slice(bytes);
             }
         }
+        Delivery {
+            data: Some(data),
+            ..Delivery::new(&self.message, self.way)
+        }
+    }
+
+    /// Reports completion to all neighbours, and returns the message for the application.
+    pub(super) fn finish(&self, neighbors: &Neighbors, out: &mut Vec<Output>) -> Delivery {
         let complete = ChunkRequest {
             message: self.message.id,
             indices: Vec::new(),
@@ -285,12 +302,7 @@ impl LargeMessage {
             frame: complete.into(),
             class: Class::Control,
         });
-        Delivery {
-            message: Arc::clone(&self.message),
-            hops: self.way.hops,
-            born_ms: self.way.born_ms,
-            data: Some(data),
-        }
+        self.assemble()
     }
 
     /// Whether this message's pieces are requested before those of another message by the same

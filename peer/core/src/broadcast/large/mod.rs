@@ -74,9 +74,6 @@ use reader::Reader;
 /// A message is given up after this many timeouts in a row.
 const MAX_TIMEOUTS: u8 = 15;
 
-/// At most this many timeouts are left once the author is gone.
-const TIMEOUTS_WITHOUT_AUTHOR: u8 = 1;
-
 /// How long after a source has said that it lacks a message we turn to the next one. That counts as
 /// a timeout.
 const REFUSAL_DELAY: Duration = Duration::from_millis(300);
@@ -329,14 +326,23 @@ impl LargeMessages {
         }
     }
 
-    /// Shortens the wait for a message whose author has left the room, unless a neighbour has all
-    /// of its pieces.
+    /// Notes that the author of this message has vanished. The message is given up as soon as its
+    /// download stalls, unless a neighbour has all of its pieces.
     pub(super) fn on_author_gone(&mut self, id: &MessageId) {
-        if let Some(held) = self.held.incomplete.get_mut(id)
-            && !held.readers.values().any(|reader| reader.is_done)
-        {
-            held.timeouts = held.timeouts.max(MAX_TIMEOUTS - TIMEOUTS_WITHOUT_AUTHOR);
+        if let Some(held) = self.held.incomplete.get_mut(id) {
+            held.is_orphan = true;
         }
+    }
+
+    /// Whether we have this message, or are about to fetch it.
+    pub(super) fn has(&self, id: &MessageId) -> bool {
+        let is_same = |held: &LargeMessage| held.message.id == *id;
+        self.held.get(id).is_some() || self.queue.waiting.iter().any(is_same)
+    }
+
+    /// This message for the application, if it is complete.
+    pub(super) fn whole(&self, id: &MessageId) -> Option<Delivery> {
+        self.held.complete.get(id).map(|held| held.assemble())
     }
 
     /// Adds a neighbour that sent us another copy of the manifest as a source.
@@ -451,8 +457,7 @@ impl LargeMessages {
     pub(super) fn is_free_request(&self, link: LinkId, request: &ChunkRequest) -> bool {
         let Some(held) = self.held.get(&request.message) else {
             // Only a request that we answer with NO_CHUNKS costs something.
-            let is_same = |held: &LargeMessage| held.message.id == request.message;
-            return request.indices.is_empty() || self.queue.waiting.iter().any(is_same);
+            return request.indices.is_empty() || self.has(&request.message);
         };
         let Some(reader) = held.readers.get(&link) else {
             return true;
@@ -594,14 +599,22 @@ impl LargeMessages {
     }
 
     /// Switches stalled downloads to their next sources, and drops expired and failed messages.
-    pub(super) fn on_timeout(&mut self, now: Mono, neighbors: &Neighbors, out: &mut Vec<Output>) {
+    /// A complete message does not expire while it `is_current`.
+    pub(super) fn on_timeout(
+        &mut self,
+        now: Mono,
+        neighbors: &Neighbors,
+        is_current: &dyn Fn(&Signed) -> bool,
+        out: &mut Vec<Output>,
+    ) {
         // No piece can cross a paused link, so its transfers must not time out.
         let is_paused = |link| neighbors.get(link).is_some_and(Link::is_paused);
         for (_, path) in self.paths.iter_mut().filter(|(link, _)| is_paused(**link)) {
             path.heard = now;
             path.served = now;
         }
-        let is_wanted = |held: &LargeMessage| held.is_wanted(now, &self.paths);
+        let is_wanted =
+            |held: &LargeMessage| held.is_wanted(now, &self.paths) || is_current(&held.message);
         // `old` lists the messages to drop, and `idle` the links and authors for which to request
         // pieces again.
         let (mut old, mut idle) = (self.held.expired(now, is_wanted), Vec::new());
@@ -609,7 +622,7 @@ impl LargeMessages {
             if now < held.deadline() {
                 continue;
             }
-            if held.timeouts >= MAX_TIMEOUTS {
+            if held.timeouts >= MAX_TIMEOUTS || held.is_abandoned(now) {
                 old.push(*id);
                 continue;
             }
@@ -626,11 +639,8 @@ impl LargeMessages {
                     && (!is_moving || now >= held.last_progress + BUSY_SOURCE_TIMEOUT));
             if has_timed_out || source.is_none() {
                 held.cancel_requests();
-                // While we are cut off, nobody has failed to send the message, unless its author is
-                // gone.
-                let is_last = held.timeouts >= MAX_TIMEOUTS - TIMEOUTS_WITHOUT_AUTHOR;
-                let counts = neighbors.has_mesh_link() || is_last;
-                held.timeouts = held.timeouts.saturating_add(counts.into());
+                // While we are cut off, nobody has failed to send the message.
+                held.timeouts = (held.timeouts).saturating_add(neighbors.has_mesh_link().into());
                 // Any neighbour may have the message by now, even if it never sent us the manifest.
                 for (link, _) in neighbors.mesh_links() {
                     if !held.sources.contains(&link) {

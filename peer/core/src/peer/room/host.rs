@@ -206,8 +206,9 @@ impl Peer {
                     .push_back(Output::Explain(Explanation::Host(self.host(), reason)));
                 // The old host's leave is reported only now, so that the application's listener
                 // sees the new host.
-                self.out
-                    .extend(self.room.unlisted_host.take().map(Output::Unlisted));
+                if let Some(host) = self.room.unlisted_host.take() {
+                    self.unlist(host);
+                }
                 self.out.push_back(Output::Host);
             }
             Action::Ask(successor) => {

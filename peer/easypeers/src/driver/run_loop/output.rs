@@ -242,7 +242,7 @@ impl Membership {
         }
         let can_write = self.peer.members().can_write(origin.from);
         let user = self.peer.members().user(origin.from);
-        let channels = messages.chunk_by(|a, b| a.name == b.name);
+        let channels = messages.chunk_by(|a, b| a.name == b.name && a.id == b.id);
         for batch in channels.filter_map(|items| items::batch(items, origin, can_write, user)) {
             self.io.report.deliver_batch(batch);
         }

@@ -1,6 +1,7 @@
 //! A member that has been away gets each broadcast that it has missed, or else `lagged`. It gets
 //! nothing that was not meant for it.
 
+mod current;
 mod room;
 
 use std::sync::atomic::Ordering::Relaxed;

@@ -11,7 +11,8 @@ use super::super::workloads::backend::Backend;
 use super::super::{ms, seconds, until};
 use crate::simulation::{Host, Line, Process, RealTracker, Udp};
 use crate::{
-    AppError, ChannelOptions, Easypeers, Event, IceServers, Identity, Options, Received, Value,
+    AppError, ChannelOptions, Easypeers, Event, IceServers, Identity, Options, PeerId, Received,
+    Value,
 };
 
 pub(super) struct Room {
@@ -80,6 +81,22 @@ impl Room {
         clock_ahead_ms: i64,
         change: impl FnOnce(&mut Options),
     ) -> Person {
+        let person = self.start_with(number, clock_ahead_ms, change).await;
+        person.listen();
+        person
+    }
+
+    /// Starts a member that opens no stream until it is told to [`listen`](Person::listen).
+    pub(super) async fn start_deaf(&self, number: u8) -> Person {
+        self.start_with(number, 0, |_| {}).await
+    }
+
+    async fn start_with(
+        &self,
+        number: u8,
+        clock_ahead_ms: i64,
+        change: impl FnOnce(&mut Options),
+    ) -> Person {
         let host = self.tracker.host(Line {
             latency: ms(15),
             ..Line::default()
@@ -95,35 +112,25 @@ impl Room {
         });
         let process = Process::new(self.runs.fetch_add(1, Ordering::Relaxed), clock_ahead_ms);
         let peer = process.run(builder.join()).await;
-        let (peer, seen) = (peer.unwrap(), Arc::<Mutex<Seen>>::default());
-        let (mut events, record) = (peer.all_events(), Arc::clone(&seen));
-        process.spawn(async move {
-            while let Some(event) = events.next().await {
-                let mut seen = record.lock().unwrap();
-                match event {
-                    Event::Channel(batch) => {
-                        let values = batch.messages.iter().cloned().map(Result::unwrap);
-                        (seen.values).extend(values.map(|value| (Arc::clone(&batch.name), value)));
-                    }
-                    Event::Lagged(_) => seen.has_lagged = true,
-                    Event::Connect(_) => seen.links.push(Instant::now()),
-                    _ => {}
-                }
-            }
-        });
         Person {
             host,
             process,
-            peer,
-            seen,
+            peer: peer.unwrap(),
+            seen: Arc::default(),
         }
     }
+}
+
+fn text(received: Received<Value>) -> String {
+    crate::Payload::from_value(received.value).unwrap()
 }
 
 #[derive(Default)]
 struct Seen {
     /// The values of all channels, each with its channel's name.
     values: Vec<(Arc<str>, Received<Value>)>,
+    /// The joins, the leaves and the beginnings of the values, each with its member.
+    story: Vec<(PeerId, String)>,
     has_lagged: bool,
     /// When each link came up.
     links: Vec<Instant>,
@@ -137,6 +144,35 @@ pub(super) struct Person {
 }
 
 impl Person {
+    pub(super) fn listen(&self) {
+        let (mut events, record) = (self.peer.all_events(), Arc::clone(&self.seen));
+        self.process.spawn(async move {
+            while let Some(event) = events.next().await {
+                let mut seen = record.lock().unwrap();
+                match event {
+                    Event::Channel(batch) => {
+                        for value in batch.messages.iter().cloned().map(Result::unwrap) {
+                            let beginning = text(value.clone()).chars().take(10).collect();
+                            seen.story.push((value.from, beginning));
+                            seen.values.push((Arc::clone(&batch.name), value));
+                        }
+                    }
+                    Event::Join(member) => seen.story.push((member.address, "join".into())),
+                    Event::Leave(member) => seen.story.push((member.address, "leave".into())),
+                    Event::Lagged(_) => seen.has_lagged = true,
+                    Event::Connect(_) => seen.links.push(Instant::now()),
+                    _ => {}
+                }
+            }
+        });
+    }
+
+    pub(super) fn story_of(&self, other: &Self) -> Vec<String> {
+        let story = self.seen.lock().unwrap().story.clone().into_iter();
+        let of_other = story.filter(|(member, _)| *member == other.peer.address());
+        of_other.map(|(_, entry)| entry).collect()
+    }
+
     /// Stops the process, and closes its sockets.
     pub(super) fn go_away(&self) {
         self.sleep();
@@ -196,7 +232,6 @@ impl Person {
     }
 
     pub(super) fn read(&self, channel: &str) -> Vec<String> {
-        let text = |received: Received<Value>| crate::Payload::from_value(received.value).unwrap();
         self.received(channel).into_iter().map(text).collect()
     }
 

@@ -1,0 +1,96 @@
+//! Slows the broadcasts of each key down as the room gets busy, so that an application may send at
+//! every pointer event.
+//!
+//! After a key has sent a value, it *rests*. Only the newest value of that time is kept, and is sent
+//! when the rest ends. Each member counts the room's moving keys by itself, so together they keep to
+//! one budget without having to agree on anything.
+
+use std::time::Duration;
+
+use super::{Call, Value};
+use crate::time::Mono;
+
+/// The values per second that all keys of a room share: if members have to forward them, and if
+/// every member gets them in datagrams, which cost half as much.
+const FORWARDED_BUDGET: u32 = 300;
+const DATAGRAM_BUDGET: u32 = 600;
+
+/// A shorter rest would only add jitter to a value in every frame of a screen.
+const MIN_REST: Duration = Duration::from_millis(17);
+
+/// The longest rest. A key with a longer one would no longer count as moving.
+const MAX_REST: Duration = Duration::from_secs(1);
+
+/// The most keys that rest. The others are slowed only by the rate limit.
+const MAX_RESTING_KEYS: usize = 256;
+
+/// How long each key rests, in a room with this many moving keys.
+pub(super) fn rest(moving_keys: usize, is_forwarded: bool) -> Duration {
+    let budget = match is_forwarded {
+        true => FORWARDED_BUDGET,
+        false => DATAGRAM_BUDGET,
+    };
+    (Duration::from_secs(1) * moving_keys as u32 / budget).min(MAX_REST)
+}
+
+/// A numbered value with the id of its key, and the calls that wait for it.
+#[derive(Debug)]
+pub(super) struct Offer<C> {
+    pub(super) id: u64,
+    pub(super) value: Value,
+    pub(super) calls: Vec<Call<C>>,
+}
+
+#[derive(Debug)]
+struct Resting<C> {
+    id: u64,
+    until: Mono,
+    newest: Option<Offer<C>>,
+}
+
+#[derive(Debug)]
+pub(super) struct Throttle<C>(Vec<Resting<C>>);
+
+impl<C> Throttle<C> {
+    pub(super) const fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    /// Returns the value if it may be sent now, and lets its key rest. Otherwise it is kept.
+    pub(super) fn pass(
+        &mut self,
+        now: Mono,
+        mut new: Offer<C>,
+        rest: Duration,
+    ) -> Option<Offer<C>> {
+        self.0.retain(|key| now < key.until || key.newest.is_some());
+        if let Some(key) = self.0.iter_mut().find(|key| key.id == new.id) {
+            if let Some(mut old) = key.newest.take() {
+                old.calls.append(&mut new.calls);
+                new.calls = old.calls;
+            }
+            key.newest = Some(new);
+            return None;
+        }
+        if rest >= MIN_REST && self.0.len() < MAX_RESTING_KEYS {
+            self.0.push(Resting {
+                id: new.id,
+                until: now + rest,
+                newest: None,
+            });
+        }
+        Some(new)
+    }
+
+    /// Takes a kept value whose key's rest ends by this time.
+    pub(super) fn take(&mut self, until: Mono) -> Option<Offer<C>> {
+        let is_due = |key: &Resting<C>| key.until <= until && key.newest.is_some();
+        let at = self.0.iter().position(is_due)?;
+        self.0.remove(at).newest
+    }
+
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        let waiting = self.0.iter().filter(|key| key.newest.is_some());
+        waiting.map(|key| key.until).min()
+    }
+}

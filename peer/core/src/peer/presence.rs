@@ -1,0 +1,115 @@
+//! Keeps a member's values between its `join` and its `leave`.
+//!
+//! A value with `latest` is its author's current value. The application therefore gets it only
+//! while the author is on its list, and gets it again after each `join`. A member that restarts
+//! begins a new *run*, and the values of its earlier run do not count any more.
+//!
+//! A goodbye and the broadcasts before it take different paths. So the goodbye says where its
+//! author's logs end, and the `leave` waits for those broadcasts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+use easypeers_proto::crypto::record::{Record, Run};
+
+use super::{Origin, Output, Peer};
+use crate::map::Map;
+use crate::time::Mono;
+
+/// How long a `leave` waits for broadcasts that have not begun to arrive.
+const LAST_BROADCASTS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A goodbye names the end of a log only if that was written this recently. Members have had older
+/// broadcasts long ago, or have forgotten the log.
+const RECENT_MS: u64 = 30_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Presence {
+    /// The members on the application's list, each with the epoch of its run.
+    runs: Map<PeerId, u64>,
+    /// Those of them that have said goodbye, and until when their broadcasts are expected.
+    leaving: Map<PeerId, (Run, Mono)>,
+}
+
+impl Presence {
+    pub(super) fn is_leaving(&self, member: PeerId) -> bool {
+        self.leaving.contains_key(&member)
+    }
+
+    pub(super) fn deadline(&self, now: Mono) -> Option<Mono> {
+        let ends = self.leaving.values().map(|(_, until)| *until);
+        ends.filter(|until| now < *until).min()
+    }
+}
+
+impl Peer {
+    /// Reports a member's `join` or its new record, and then its current values.
+    pub(super) fn list(&mut self, record: Arc<Record>) {
+        let (member, epoch) = (record.address(), record.run().epoch);
+        if self.presence.is_leaving(member) {
+            self.report_leave(member);
+        }
+        self.out.push_back(Output::Listed(record));
+        self.set_run(member, Some(epoch));
+    }
+
+    /// Reports a member's `leave`, as soon as the broadcasts before its goodbye are delivered.
+    pub(super) fn unlist(&mut self, member: PeerId) {
+        let is_listed = self.presence.runs.contains_key(&member);
+        match self.members.goodbye_of(member).filter(|_| is_listed) {
+            Some(run) => {
+                let until = self.now.mono + LAST_BROADCASTS_TIMEOUT;
+                (self.presence.leaving).get_or_insert_with(member, || (run, until));
+                self.advance_presence();
+            }
+            None => self.report_leave(member),
+        }
+    }
+
+    pub(super) fn advance_presence(&mut self) {
+        self.mesh.set_lists_everybody(!self.members.is_partial());
+        let is_done = |(member, (run, until)): &(&PeerId, &(Run, Mono))| {
+            let may_arrive = self.now.mono < *until && self.is_linked();
+            !self.mesh.has_more_of(**member, *run, may_arrive)
+        };
+        let done = self.presence.leaving.iter().filter(is_done);
+        for member in done.map(|(member, _)| *member).collect::<Vec<_>>() {
+            self.report_leave(member);
+        }
+    }
+
+    fn report_leave(&mut self, member: PeerId) {
+        self.presence.leaving.remove(&member);
+        self.seen.on_leave(member);
+        self.set_run(member, None);
+        self.out.push_back(Output::Unlisted(member));
+    }
+
+    fn set_run(&mut self, member: PeerId, epoch: Option<u64>) {
+        let old = match epoch {
+            Some(epoch) => self.presence.runs.insert(member, epoch),
+            None => self.presence.runs.remove(&member),
+        };
+        if old != epoch {
+            self.mesh.set_run(self.now, member, old, epoch);
+        }
+    }
+
+    /// Whether a value with `latest` comes from the current run of a member on the application's
+    /// list. A value may be the first sign of a new run.
+    pub(super) fn is_current(&mut self, origin: Origin) -> bool {
+        let Some(&epoch) = self.presence.runs.get(&origin.from) else {
+            return self.members.is_partial() && !self.members.is_gone(origin.from);
+        };
+        self.set_run(origin.from, Some(epoch.max(origin.epoch)));
+        epoch <= origin.epoch
+    }
+
+    /// Says goodbye to the members.
+    pub(super) fn say_goodbye(&mut self) {
+        let since_ms = self.now.wall_ms.saturating_sub(RECENT_MS);
+        self.members.log_ends = self.signer.places.ends_since(since_ms);
+        self.members.leave();
+    }
+}
