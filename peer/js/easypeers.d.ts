@@ -196,7 +196,7 @@ export interface ChannelSendOptions {
   /**
    * Marks a value of which only the newest matters, such as a cursor position. Older values with the same key may be skipped. A value of
    * up to 1 KB travels to neighbours without retransmission, and has no order relative to other messages. The last value of a key still
-   * arrives. `true` uses one key for the whole channel.
+   * arrives, also at members that join later. `true` uses one key for the whole channel.
    */
   latest?: string | boolean
   /** JSON that travels with the value, such as the name of a file. */

@@ -165,6 +165,7 @@ fn envelopes() {
             _ => None,
         };
         let draft = Draft {
+            is_by_viewer: false,
             kind: kinds[number("kind") as usize],
             content: [Content::Text, Content::Binary][number("content") as usize],
             epoch: number("epoch"),

@@ -49,6 +49,8 @@ pub struct Signed {
     pub sequence: u64,
     /// Which user wrote the message, in a room with passes.
     pub user: Option<UserMark>,
+    /// The author could not write when it sent the message.
+    pub is_by_viewer: bool,
     /// An author's messages are ordered within each lane, and each channel has its own.
     pub lane: Lane,
     /// The message's log and its place there, unless it is a beacon or a lookup.
@@ -98,6 +100,7 @@ impl Signed {
             time_ms: draft.time_ms,
             sequence: draft.sequence,
             user: draft.user,
+            is_by_viewer: draft.is_by_viewer,
             lane: draft.lane,
             place: draft.place,
             bytes,

@@ -258,6 +258,7 @@ mod tests {
 
     fn copy(is_fetched: bool) -> Packet {
         let message = Signed {
+            is_by_viewer: false,
             id: MessageId::new([1; 20]),
             origin: peer(9),
             keys: PublicKeys::new([0; 64]),

@@ -37,13 +37,14 @@ use crate::{MessageId, PeerId};
 /// Largest payload in bytes.
 pub const MAX_PAYLOAD: usize = 64 << 10;
 
-/// The flags of an envelope. All but the first say that an optional field is present.
+/// The flags of an envelope. All but the first and the last say that an optional field is present.
 const BINARY: u8 = 1;
 const HAS_USER: u8 = 2;
 const HAS_LANE: u8 = 4;
 const HAS_RECIPIENT: u8 = 8;
 const ORDERED: u8 = 16;
 const LATEST: u8 = 32;
+const BY_VIEWER: u8 = 64;
 
 const SIGNATURE_LEN: usize = 64;
 const SIGNATURE_LABEL: &[u8] = b"easypeers/3 envelope";
@@ -138,6 +139,8 @@ pub struct Draft<'a> {
     pub time_ms: u64,
     /// Which user wrote the message, in a room with passes.
     pub user: Option<UserMark>,
+    /// The author of a broadcast may only read, whatever role it gets later.
+    pub is_by_viewer: bool,
     /// The messages among which this one is ordered.
     pub lane: Lane,
     /// `None` in a broadcast.
@@ -174,6 +177,7 @@ impl<'a> Draft<'a> {
             sequence,
             time_ms,
             user: None,
+            is_by_viewer: false,
             lane: Lane::PLAIN,
             recipient: None,
             place: None,
@@ -197,6 +201,9 @@ impl<'a> Draft<'a> {
         } else {
             0
         };
+        if self.is_by_viewer {
+            flags |= BY_VIEWER;
+        }
         if let Some(user) = self.user {
             flags |= HAS_USER;
             out.extend_from_slice(&user.0);
@@ -256,9 +263,9 @@ impl<'a> Envelope<'a> {
         let mut reader = Reader::new(signed);
         let [kind, flags] = reader.array()?;
         let (kind, allowed) = match kind {
-            0 => (Kind::Broadcast, HAS_LANE | ORDERED | LATEST),
+            0 => (Kind::Broadcast, HAS_LANE | ORDERED | LATEST | BY_VIEWER),
             1 => (Kind::Direct, HAS_RECIPIENT),
-            2 => (Kind::Manifest, HAS_LANE | ORDERED | LATEST),
+            2 => (Kind::Manifest, HAS_LANE | ORDERED | LATEST | BY_VIEWER),
             3 => (Kind::Bridged, ORDERED),
             4 => (Kind::Part, HAS_LANE | HAS_RECIPIENT),
             5 => (Kind::Beacon, 0),
@@ -273,6 +280,7 @@ impl<'a> Envelope<'a> {
         let epoch = reader.u64()?;
         let time_ms = epoch.saturating_add(reader.u64()?);
         let mut draft = Draft::new(kind, (epoch, reader.u64()?), time_ms, &[]);
+        draft.is_by_viewer = has(BY_VIEWER);
         if !has(BINARY) {
             draft.content = Content::Text;
         }

@@ -169,13 +169,15 @@ impl Broadcast {
         };
         let end = self.end_of_patience(clocks, neighbors, id, log);
         let due = next_want.into_iter().chain(end).min();
-        // The application waits for a WANT only if that is likely to be answered.
-        let is_awaited = log.fetch.filter(|_| !id.is_latest()).is_some_and(|fetch| {
-            log.remotes
-                .get(&fetch.link)
-                .is_some_and(|remote| remote.failures == 0)
+        // The application waits for a WANT only if that is likely to be answered. Just after our
+        // return, a late answer is more likely than a lie.
+        let is_likely = |fetch: Fetch| {
+            (log.remotes.get(&fetch.link)).is_some_and(|remote| remote.failures == 0)
                 && !self.is_shunned(now, fetch.link)
-        });
+        };
+        let is_missed = log.stuck_since.is_some_and(|at| at < self.relinks_until)
+            && (log.remotes.values()).any(|remote| log.is_offered_by(remote));
+        let is_awaited = !id.is_latest() && (is_missed || log.fetch.is_some_and(is_likely));
         self.inbox.set_awaited(id, is_awaited);
         if let Some(log) = self.logs.get_mut(id)
             && std::mem::replace(&mut log.due, due) != due
@@ -539,7 +541,11 @@ impl Broadcast {
                     ..entry.way
                 },
                 message: Arc::clone(&entry.message),
-                class: class(!log.is_own, entry.message.is_large()),
+                // A newcomer would skip a message from before its start if a later one overtook it.
+                class: class(
+                    !log.is_own,
+                    entry.message.is_large() && entry.way.born_ms >= want.since_ms,
+                ),
             });
         }
         let end = Positions {

@@ -138,6 +138,14 @@ impl Handover {
         })
     }
 
+    /// The manifests of the large values on channels that no member has received.
+    pub(super) fn unreceived_large_values(&self) -> impl Iterator<Item = &Arc<Signed>> {
+        let unreceived =
+            (self.unvouched()).filter(|tracked| !tracked.is_received && !tracked.is_plain());
+        (unreceived.map(|tracked| &tracked.message))
+            .filter(|message| message.is_manifest() && message.is_ordered())
+    }
+
     /// Stops waiting for the messages that some member has received. Call this when nobody stays in
     /// the room to vouch.
     pub(crate) fn release_received(&mut self) {

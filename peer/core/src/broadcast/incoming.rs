@@ -9,7 +9,7 @@ use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Chunk, Way};
 
 use super::inbox::Delivery;
-use super::log::{Entry, weight};
+use super::log::{Entry, Remote, weight};
 use super::strangers::Context;
 use super::{Arrival, Broadcast, Headline, Output, Refusal, our_time};
 use crate::count::add;
@@ -159,6 +159,9 @@ impl Broadcast {
             .and_then(|link| self.outlets.get_mut(&link))
         {
             outlet.hearsay = outlet.hearsay.saturating_sub(1);
+        }
+        if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {
+            remote.pushed = message.sequence;
         }
         if message.sequence > log.top() {
             log.follow(message, way.cost, pusher);
@@ -322,6 +325,18 @@ impl Broadcast {
             {
                 self.count_answer(now, id, link, 1);
                 self.review(now, neighbors, id);
+            }
+            // The author asks us to keep a large value for members that are away.
+            if message.kind == Kind::Manifest
+                && !message.way.is_fetched
+                && neighbors.is_run_of(link, message.origin, message.epoch)
+                && let Some(entry) =
+                    (message.log).and_then(|id| self.logs.get(id)?.unwanted(message.sequence))
+                && entry.message.is_manifest()
+                && !self.large.has(&entry.message.id)
+            {
+                let (way, message) = (entry.way, Arc::clone(&entry.message));
+                return self.download(now, neighbors, &Arrival { link, way, message });
             }
             return self
                 .large

@@ -60,6 +60,8 @@ pub(super) struct Remote {
     /// The neighbour can send us the messages after `dropped`, through `have`.
     pub(super) have: u64,
     pub(super) dropped: u64,
+    /// The last message that the neighbour has brought us.
+    pub(super) pushed: u64,
     /// The cost of the path from the author through this neighbour to us.
     pub(super) cost: u32,
     pub(super) wish: Wish,
@@ -134,6 +136,12 @@ impl Log {
     /// Whether this message has arrived, or is not awaited any more.
     pub(super) fn contains(&self, number: u64) -> bool {
         number <= self.have || self.keeps(number)
+    }
+
+    /// This message, if we keep it although it is too old for the application.
+    pub(super) fn unwanted(&self, number: u64) -> Option<&Entry> {
+        let entry = self.entries.get(self.index_of(number)?);
+        entry.filter(|_| self.wanted_from.is_none_or(|first| number < first))
     }
 
     pub(super) fn keeps(&self, number: u64) -> bool {

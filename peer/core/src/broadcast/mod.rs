@@ -255,6 +255,7 @@ impl Broadcast {
             self.traffic.note_timer(now, due);
         }
         self.run_timers(clocks, neighbors, Some(now));
+        self.spare_trackers(now, neighbors);
         self.tell_due(clocks, now);
         let is_current = |message: &Signed| self.logs.is_current(message);
         (self.large).on_timeout(now, neighbors, &is_current, &mut self.out);

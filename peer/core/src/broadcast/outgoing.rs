@@ -175,6 +175,26 @@ impl Broadcast {
                     && dropped < message.sequence
                     && message.sequence <= remote.have
             });
+            self.offer_stranded(clocks.mono, neighbors, link);
+        }
+    }
+
+    /// Pushes the manifests of our large values that nobody is fetching to a neighbour that has come
+    /// later. It then downloads them for the members that are away.
+    fn offer_stranded(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
+        for message in self.handover.unreceived_large_values() {
+            let remote = (message.log).and_then(|id| self.logs.get(id)?.remotes.get(&link));
+            if remote.is_some_and(|remote| remote.have >= message.sequence)
+                && self.large.is_stranded(now, &message.id, link)
+            {
+                self.large.add_readers(now, message, neighbors, vec![link]);
+                self.out.push(Output::SendGossip {
+                    links: vec![link],
+                    way: Way::default(),
+                    message: Arc::clone(message),
+                    class: Class::OwnBulk,
+                });
+            }
         }
     }
 
@@ -192,7 +212,10 @@ impl Broadcast {
     }
 
     /// Asks the neighbours for their positions, because the application waits for a confirmation.
-    pub(crate) fn hurry(&mut self, now: Mono) {
+    pub(crate) fn hurry(&mut self, now: Mono, neighbors: &Neighbors) {
+        for link in neighbors.others(None) {
+            self.offer_stranded(now, neighbors, link);
+        }
         if self.handover.waiting(false).next().is_some() && self.asks.take(now, ASK_RATE) {
             let frame = Positions {
                 asks: true,
@@ -235,7 +258,7 @@ impl Broadcast {
             }
         }
         self.tell_due(clocks, clocks.mono + Duration::from_secs(60));
-        self.hurry(clocks.mono);
+        self.hurry(clocks.mono, neighbors);
         self.send_last(neighbors.ping(clocks, GOODBYE_TOKEN).into());
     }
 }

@@ -106,9 +106,10 @@ impl Broadcast {
         for (link, outlet) in self.outlets.iter_mut() {
             if is_concerned(*link)
                 && let Some(remote) = log.remotes.get_or_insert_with(*link, Remote::default)
-                && !std::mem::replace(&mut remote.is_stale, true)
             {
-                outlet.stale.push(id);
+                if !std::mem::replace(&mut remote.is_stale, true) {
+                    outlet.stale.push(id);
+                }
                 if outlet.due.is_none() {
                     self.last_turn = now.max(self.last_turn + turn);
                     outlet.due = Some(self.last_turn);
@@ -145,6 +146,26 @@ impl Broadcast {
         let is_due = |outlet: &Outlet| outlet.due.is_some_and(|due| due <= until);
         while let Some((link, _)) = { self.outlets.iter().find(|(_, outlet)| is_due(outlet)) } {
             self.tell(clocks, *link);
+        }
+    }
+
+    /// Lets the changed positions wait on each link through a tracker whose neighbour would learn
+    /// nothing from them, because the operator pays for every frame.
+    pub(super) fn spare_trackers(&mut self, now: Mono, neighbors: &Neighbors) {
+        for (id, outlet) in self.outlets.iter_mut() {
+            if outlet.due.is_some_and(|due| due <= now)
+                && let Some(link) = neighbors.get(*id).filter(|link| link.is_through_tracker())
+            {
+                let is_known = |log: &Log| {
+                    let has = |remote: &Remote| remote.have.max(remote.pushed) >= log.have;
+                    !log.path.is_stream
+                        && log.author != Some(link.peer)
+                        && log.remotes.get(id).is_some_and(has)
+                };
+                if (outlet.stale.iter()).all(|log| self.logs.get(*log).is_none_or(is_known)) {
+                    outlet.due = None;
+                }
+            }
         }
     }
 

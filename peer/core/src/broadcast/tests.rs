@@ -184,6 +184,7 @@ impl Member {
         origin[..8].copy_from_slice(&author.to_be_bytes());
         let template = &self.template;
         Arc::new(Signed {
+            is_by_viewer: false,
             id: MessageId::new(self.rng.random()),
             origin: PeerId::new(origin),
             keys: template.keys,

@@ -113,6 +113,7 @@ impl Sealer {
         };
         let behind = direct.sequence.saturating_sub(direct.oldest);
         let draft = Draft {
+            is_by_viewer: false,
             kind,
             content: direct.content,
             epoch: self.epoch,

@@ -48,7 +48,7 @@ impl Mesh {
     /// Asks the neighbours to confirm our [`unconfirmed`](Self::unconfirmed) broadcasts, because
     /// the application is waiting for them.
     pub(crate) fn hurry(&mut self, now: Now) {
-        self.broadcast.hurry(now.mono);
+        self.broadcast.hurry(now.mono, &self.neighbors);
         self.route_broadcasts(now);
     }
 

@@ -228,6 +228,7 @@ impl Peer {
                     id: delivery.id,
                     from: delivery.from,
                     epoch: delivery.epoch,
+                    is_by_viewer: false,
                     user: delivery.user,
                     is_direct: true,
                     is_late: delivery.is_late,

@@ -183,6 +183,7 @@ mod tests {
             id: MessageId::new([0; 20]),
             from: PeerId::new([from; 20]),
             epoch: 0,
+            is_by_viewer: false,
             user: None,
             is_direct: false,
             is_late: false,

@@ -206,6 +206,8 @@ pub struct Origin {
     pub(super) epoch: u64,
     /// Which user wrote the message, since several users can have one address in turn.
     pub(super) user: Option<UserMark>,
+    /// The sender of this broadcast could not write when it sent it.
+    pub is_by_viewer: bool,
     pub is_direct: bool,
     /// The direct message is out of order, because a later one of its sender was delivered before
     /// it.

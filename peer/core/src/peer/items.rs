@@ -208,6 +208,7 @@ impl Peer {
             id: MessageId::new([0; 20]),
             from: self.me,
             epoch: 0,
+            is_by_viewer: false,
             user: None,
             is_direct: true,
             is_late: false,

@@ -123,6 +123,7 @@ impl Peer {
             id: NO_ID,
             from: from.peer,
             epoch: from.epoch,
+            is_by_viewer: false,
             user: self.user_at(from.link),
             is_direct,
             is_late: false,

@@ -81,7 +81,8 @@ impl Peer {
                 }
                 // A large broadcast joins its author's queue. A small one has priority, but may be
                 // held to share a packet unless the neighbour has requested it.
-                let source = message.is_large().then(|| *message.origin.as_bytes());
+                let is_bulk = matches!(class, Class::OwnBulk | Class::ForwardedBulk);
+                let source = is_bulk.then(|| *message.origin.as_bytes());
                 let frame = Outgoing::Gossip { way, message };
                 match source {
                     Some(source) => self.send(links, frame, class, Turn::Source(source)),
@@ -267,6 +268,7 @@ impl Peer {
             from: message.origin,
             epoch: message.epoch,
             user: message.user,
+            is_by_viewer: message.is_by_viewer,
             is_direct: false,
             is_late: false,
         };

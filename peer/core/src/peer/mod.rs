@@ -671,6 +671,7 @@ impl Peer {
             room.reduce(|some, other| some || other)
         };
         self.sender.is_deserted = self.is_deserted();
+        self.signer.is_viewer = !self.members.can_write(self.me);
         self.sender
             .next(self.now, mesh, has_room, is_alone, &mut self.signer)
     }

@@ -86,7 +86,7 @@ impl Peer {
         self.out.push_back(Output::Unlisted(member));
     }
 
-    fn set_run(&mut self, member: PeerId, epoch: Option<u64>) {
+    pub(super) fn set_run(&mut self, member: PeerId, epoch: Option<u64>) {
         let old = match epoch {
             Some(epoch) => self.presence.runs.insert(member, epoch),
             None => self.presence.runs.remove(&member),

@@ -49,6 +49,7 @@ pub struct Signer {
     pub(super) places: Places,
     /// The user whose pass this peer has, in a room with passes.
     pub(super) user: Option<UserMark>,
+    pub(super) is_viewer: bool,
 }
 
 impl Signer {
@@ -63,6 +64,7 @@ impl Signer {
             sequence: 0,
             places: Places::default(),
             user: None,
+            is_viewer: false,
         }
     }
 
@@ -109,6 +111,7 @@ impl Signer {
             sequence,
             time_ms,
             user: self.user,
+            is_by_viewer: self.is_viewer && lane != Lane::PLAIN,
             lane,
             recipient: None,
             place,

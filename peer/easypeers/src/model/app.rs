@@ -248,8 +248,8 @@ pub(crate) const fn within(what: &'static str, bytes: usize, most: usize) -> Res
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ChannelOptions {
-    /// A key for values of which only the latest matters. If several messages with the same key are
-    /// waiting to be sent, only the newest goes out.
+    /// A key that makes this the sender's current value, such as its cursor. A newer value with the
+    /// same key replaces it, and members that join later get it too.
     pub latest: Option<String>,
     /// JSON text that arrives next to the value, such as the name of a file. At most 4 KiB.
     pub meta: Option<String>,

@@ -74,6 +74,8 @@ pub(super) struct LargeMessage {
     pub(super) since: Mono,
     /// When a piece was last received or served, or was requested while none was in flight.
     pub(super) last_progress: Mono,
+    /// When the last piece arrived, or the download started.
+    pub(super) last_piece: Mono,
     /// When to check whether the download has stalled.
     pub(super) due: Mono,
     /// The number of timeouts since the last piece arrived.
@@ -111,6 +113,7 @@ impl LargeMessage {
             is_confirmed: false,
             since: now,
             last_progress: now,
+            last_piece: now,
             due: now + PIECE_TIMEOUT,
             timeouts: 0,
             is_refused: false,
@@ -199,7 +202,7 @@ impl LargeMessage {
         if self.is_complete() {
             self.last_progress + COMPLETE_MESSAGE_TTL
         } else {
-            self.due
+            self.due.min(self.abandoned_at().unwrap_or(Mono::MAX))
         }
     }
 
@@ -270,11 +273,10 @@ impl LargeMessage {
         indices
     }
 
-    /// Whether the author has vanished, no neighbour has the whole message, and no piece comes.
-    pub(super) fn is_abandoned(&self, now: Mono) -> bool {
-        self.is_orphan
-            && (now >= self.last_progress + PIECE_TIMEOUT || self.timeouts > 1)
-            && !self.readers.values().any(|reader| reader.is_done)
+    /// When we give the message up, if its author has vanished and no neighbour has all of it.
+    pub(super) fn abandoned_at(&self) -> Option<Mono> {
+        let is_lost = self.is_orphan && !self.readers.values().any(|reader| reader.is_done);
+        is_lost.then(|| self.last_piece + PIECE_TIMEOUT)
     }
 
     /// Assembles the complete message for the application.

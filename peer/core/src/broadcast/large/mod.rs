@@ -299,6 +299,13 @@ impl LargeMessages {
             .is_some_and(|held| !held.is_confirmed && !held.readers.is_empty())
     }
 
+    /// Whether no reader is fetching this message, and the neighbour on this link is none yet.
+    pub(super) fn is_stranded(&self, now: Mono, id: &MessageId, link: LinkId) -> bool {
+        (self.held.complete.get(id)).is_some_and(|held| {
+            !held.readers.contains_key(&link) && !held.is_wanted(now, &self.paths)
+        })
+    }
+
     /// Registers the members on these links as readers, except for the author.
     pub(super) fn add_readers(
         &mut self,
@@ -414,7 +421,7 @@ impl LargeMessages {
         }
         held.timeouts = 0;
         held.received = held.received.saturating_add(1);
-        held.last_progress = now;
+        (held.last_progress, held.last_piece) = (now, now);
         held.due = now + PIECE_TIMEOUT;
         held.replace_slow_source(now, neighbors);
         let readers = held.readers.iter_mut();
@@ -622,7 +629,7 @@ impl LargeMessages {
             if now < held.deadline() {
                 continue;
             }
-            if held.timeouts >= MAX_TIMEOUTS || held.is_abandoned(now) {
+            if held.timeouts >= MAX_TIMEOUTS || held.abandoned_at().is_some_and(|at| at <= now) {
                 old.push(*id);
                 continue;
             }

@@ -67,6 +67,9 @@ impl World {
             (Kind::Broadcast, Vec::new(), data)
         };
         let signed = self.sign(from, kind, lane, &payload, latest);
+        if latest.is_some() {
+            self.show_everywhere(&signed);
+        }
         let message = Arc::clone(&signed);
         self.input(from, Input::Publish { message, chunks });
         signed

@@ -202,6 +202,7 @@ fn a_message_without_a_record_counts_as_rejected_when_it_times_out_but_not_when_
     let mut world = room(2, HOUR);
     let origin = Origin {
         epoch: 0,
+        is_by_viewer: false,
         id: easypeers_proto::MessageId::new([1; 20]),
         from: easypeers_proto::PeerId::new([9; 20]),
         user: None,

@@ -32,6 +32,7 @@ pub(crate) use self::tracker::Tracker;
 use super::{Answer, Call, Failure, Outgoing, Output, Peer, Pieces, Step, Surroundings};
 use crate::members::Members;
 use crate::mesh::{self, Input, LinkId};
+use crate::message::Signed;
 use crate::random::Random;
 use crate::signal;
 use crate::time::{Mono, Now};
@@ -280,6 +281,13 @@ impl World {
             let (link, arrival) = node.unread.remove(next);
             node.last_read = link;
             self.deliver(at, link, arrival);
+        }
+    }
+
+    /// Lets all nodes take the values of this message's author, although they keep no member lists.
+    pub(crate) fn show_everywhere(&mut self, message: &Signed) {
+        for node in &mut self.nodes {
+            node.peer.set_run(message.origin, Some(message.epoch));
         }
     }
 

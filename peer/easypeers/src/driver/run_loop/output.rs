@@ -240,7 +240,7 @@ impl Membership {
                 _ => {}
             }
         }
-        let can_write = self.peer.members().can_write(origin.from);
+        let can_write = !origin.is_by_viewer && self.peer.members().can_write(origin.from);
         let user = self.peer.members().user(origin.from);
         let channels = messages.chunk_by(|a, b| a.name == b.name && a.id == b.id);
         for batch in channels.filter_map(|items| items::batch(items, origin, can_write, user)) {

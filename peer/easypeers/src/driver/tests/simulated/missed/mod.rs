@@ -13,7 +13,7 @@ use tokio::time::{sleep, sleep_until};
 use self::room::{Person, on_both_transports};
 use super::workloads::backend::Backend;
 use super::{ms, seconds, until};
-use crate::{ChannelOptions, User};
+use crate::{ChannelOptions, Options, User};
 
 /// The time in which a member that returns must have its messages, or `lagged`.
 const RETURN_TIME: Duration = seconds(6);
@@ -400,5 +400,66 @@ fn a_photo_that_nobody_keeps_any_more_gives_lagged_within_seconds() {
         bring_back(&ben).await;
         assert!(ben.has_lagged());
         assert_eq!(ben.read("chat"), ["after the photo"]);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_newcomer_keeps_a_photo_for_an_absent_member_when_its_author_closes() {
+    for pause in [2, 14, 40] {
+        on_both_transports(None, async |room| {
+            let [anna, ben] = room.fill().await;
+            ben.go_away();
+            let lines = ["before".to_owned(), photo(1), "after".to_owned()];
+            for line in &lines {
+                anna.say(line).await;
+            }
+            sleep(seconds(pause)).await;
+            let chloe = room.start(2, 0, |_| {}).await;
+            sleep(seconds(15)).await;
+            anna.process.run(anna.peer.flush()).await.unwrap();
+            anna.close().await;
+            bring_back(&ben).await;
+            assert!(ben.read("chat") == lines && !ben.has_lagged());
+            chloe.assert_chat(NOTHING);
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn lines_behind_the_unfinished_photo_of_a_killed_author_follow_within_seconds() {
+    on_both_transports(None, async |room| {
+        let [anna, ben, chloe] = room.fill().await;
+        anna.say(&photo(12)).await;
+        anna.say("after").await;
+        sleep(ms(100)).await;
+        anna.go_away();
+        sleep(seconds(5)).await;
+        for person in [ben, chloe] {
+            assert!(person.read("chat") == ["after"] && person.has_lagged());
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_viewers_line_stays_a_viewers_after_its_author_has_become_a_writer() {
+    on_both_transports(None, async |room| {
+        let key = crate::Easypeers::new_key();
+        let with = |key: String| |options: &mut Options| options.key = Some(key);
+        let ben = room.start(1, 0, with(key.clone())).await;
+        let anna = room.start(0, 0, with(ben.peer.view_key().unwrap())).await;
+        let _chloe = room.start(2, 0, with(key.clone())).await;
+        sleep(seconds(10)).await;
+        ben.go_away();
+        anna.say("as a viewer").await;
+        anna.close().await;
+        let anna = room.start(0, 0, with(key)).await;
+        sleep(seconds(10)).await;
+        anna.say("as a writer").await;
+        bring_back(&ben).await;
+        let roles = Vec::from_iter(ben.received("chat").iter().map(|line| line.can_write));
+        assert_eq!(roles, [false, true]);
     });
 }
