@@ -81,7 +81,7 @@ async function play (peers) {
     const [channel, to] = [easypeers.channel('at'), easypeers.members().map(({ address }) => address)]
     const receipts = []
     for (let value = 1; value <= count; value++) {
-      receipts.push(channel.send(value, { latest: true, meta: -value, to }))
+      receipts.push(channel.send(value, { latest: 'direct', meta: -value, to }))
       await channel.send(value, { latest: true, meta: -value })
     }
     return [...new Set((await Promise.all(receipts)).flat().map(({ result }) => result))]
@@ -120,7 +120,7 @@ for (const [ending, end] of Object.entries({ 'close()': 'easypeers.close()', 'th
     await linked([page, other])
     const sent = await page.run(async ([to, end]) => {
       line.isCut = true
-      easypeers.channel('at').send(1, { latest: true, meta: -1, to }).catch(() => {})
+      easypeers.channel('at').send(1, { latest: 'direct', meta: -1, to }).catch(() => {})
       await easypeers.channel('at').send(1, { latest: true, meta: -1 })
       console.warn = () => {}
       await (0, eval)(end)

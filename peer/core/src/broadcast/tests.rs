@@ -556,7 +556,9 @@ fn what_is_fetched_of_an_author_is_limited_but_is_not_its_fault() {
     let said = (1..most as u64 + 2000)
         .map(|at| edited(member.message(1, 1, at), |message| message.origin = author));
     let said: Vec<_> = said.collect();
-    let outputs = member.catch_up(link, &said, SECOND);
+    let mut outputs = member.catch_up(link, &said, SECOND);
+    // The merge still waits for the rest.
+    outputs.extend(member.handle(Input::Leave));
     let taken = delivered(&outputs);
     assert!((most..most + 200).contains(&taken), "{taken}");
     assert!(!penalized(&outputs, link));

@@ -8,7 +8,7 @@ use crate::crypto::envelope::Content;
 use crate::crypto::manifest::CHUNK;
 use crate::crypto::pass::UserMark;
 use crate::crypto::place::LogId;
-use crate::crypto::record::{Claims, Record, Seniority};
+use crate::crypto::record::{Claims, Record, Run, Seniority};
 use crate::wire::item::{Item, ItemKind};
 use crate::{InfoHash, MessageId, PeerId};
 
@@ -193,6 +193,10 @@ fn named() -> Vec<(&'static str, Frame)> {
     };
     let claims = Claims {
         seniority,
+        run: Run {
+            epoch: 6,
+            log_ends: [8, 9],
+        },
         ..Claims::new(7, Some(("Ann", "{}")))
     };
     let members = Members {

@@ -118,7 +118,8 @@ fn a_successor_has_the_writes_that_it_missed_when_it_hears_that_the_host_has_lef
     room.world.leave(line[0]);
     let has_heard = |event: &Output| matches!(event, Output::Unlisted(address) if *address == old);
     while !room.world.nodes[line[1]].events.iter().any(has_heard) {
-        assert!(!room.world.is_host(line[1]));
+        // The leave waits for the old host's broadcasts, but the room does not wait for its host.
+        assert!(!room.world.is_host(line[1]) || room.count(line[1]) == count);
         room.world.run(Duration::from_millis(1));
     }
     assert!(room.world.is_host(line[1]));
