@@ -280,11 +280,15 @@ impl List {
     }
 }
 
-/// The parts of a record that the application sees. A change to any of them causes an
+/// The parts of a record that decide what the application sees. A change to any of them causes an
 /// [`Output::Update`].
-fn visible_fields(record: &Record) -> ([&str; 3], bool) {
+fn visible_fields(record: &Record) -> ([&str; 3], bool, u64) {
     let user = record.pass().map_or("", |pass| pass.user.json());
-    ([record.name(), record.profile(), user], record.has_proof())
+    (
+        [record.name(), record.profile(), user],
+        record.has_proof(),
+        record.run().epoch,
+    )
 }
 
 const fn remove_from_digest(digest: &mut Roster, record: &Record) {

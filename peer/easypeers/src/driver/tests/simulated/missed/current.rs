@@ -135,7 +135,7 @@ fn the_values_of_an_earlier_run_do_not_count_after_a_reload() {
         point(&anna, "note", "before").await;
         sleep(seconds(1)).await;
         anna.go_away();
-        let anna = room.join(0).await;
+        let anna = room.start(0, 0, |_| {}).await;
         point(&anna, "pointer", "after").await;
         let chloe = room.join(2).await;
         sleep(seconds(20)).await;
