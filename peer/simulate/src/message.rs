@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use easypeers_core::message::Signed;
 use easypeers_core::peer::Crypto;
 use easypeers_proto::crypto::envelope::{Draft, Kind};
-use easypeers_proto::crypto::place::Place;
+use easypeers_proto::crypto::place::{Order, Place};
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::{InfoHash, MessageId, PeerId};
@@ -55,7 +55,10 @@ impl Author {
     ) -> Arc<Signed> {
         let numbers = (EPOCH_MS + self.born / MS, sequence);
         let draft = Draft {
-            place: Some(Place::FIRST),
+            place: Some(Place {
+                order: Order::After(u64::from(sequence > 1)),
+                ..Place::FIRST
+            }),
             ..Draft::new(kind, numbers, EPOCH_MS + now / MS, payload)
         };
         Arc::new(envelope(rng, self.keys, &draft))
