@@ -24,6 +24,7 @@ const SCENES = [
   { rows: ['latest8'], measure: room(8, [30], undefined, { latest: true, isLinked: true }) },
   { rows: ['room20'], measure: room(20, RATES, [30, 40, 60]), every: 3 },
   { rows: ['cursors20'], measure: room(20, [30], undefined, { latest: true, senders: 3 }), every: 3 },
+  { rows: ['pointers25'], measure: room(25, [60], undefined, { latest: true }), every: 3 },
   { rows: ['linked20'], measure: room(20, [2], undefined, { isLinked: true }), every: 3 },
   { rows: ['room40'], measure: room(40, [], [1, 2, 5, 10, 20]), every: 3 },
   { rows: ['crash20'], measure: crash(20), every: 3 },
