@@ -74,9 +74,9 @@ pub(crate) struct Checks {
     asked: HashSet<(Side, LogId)>,
     /// The messages that each peer has delivered to its application.
     delivered: HashSet<(u32, MessageId)>,
-    /// The highest sequence number that a peer has delivered, for each author and epoch (the
-    /// author's start time).
-    highest: HashMap<(u32, PeerId, u64), u64>,
+    /// The highest sequence number that a peer has delivered, with that message's time, for each
+    /// author and epoch (the author's start time).
+    highest: HashMap<(u32, PeerId, u64), (u64, u64)>,
     /// When the whole mesh was last disturbed.
     disturbed: Time,
 }
@@ -188,12 +188,13 @@ impl Checks {
         new.then_some(()).ok_or("a message delivered twice")
     }
 
-    /// Checks that a delivered broadcast is its author's newest so far.
+    /// Checks that a delivered broadcast is its author's newest so far. A hostile author may sign a
+    /// lower number later, and then has no order to keep.
     pub(crate) fn on_order(&mut self, p: u32, message: &Signed) -> Verdict {
         let highest = self.highest.entry((p, message.origin, message.epoch));
         let highest = highest.or_default();
-        *highest = message.sequence.max(*highest);
-        (message.sequence == *highest)
+        *highest = (message.sequence, message.time_ms).max(*highest);
+        (message.sequence == highest.0 || message.time_ms > highest.1)
             .then_some(())
             .ok_or("a message out of order")
     }
