@@ -41,7 +41,12 @@ impl Members {
             link.on_reply(&frame.records);
         }
         for record in frame.records {
-            if !frame.are_former && !self.should_verify(now, from, &record) {
+            // If we superseded our former record, ours would tie with the goodbye that followed it.
+            let is_wanted = match frame.are_former {
+                true => record.address() != self.own.address(),
+                false => self.should_verify(now, from, &record),
+            };
+            if !is_wanted {
                 continue;
             }
             let key = self.key.as_ref().filter(|_| record.has_proof());

@@ -140,7 +140,7 @@ impl Peer {
     /// Whether this member's `join` has not been reported yet, and can still be expected.
     pub(super) fn awaits_join(&self, member: PeerId) -> bool {
         !self.is_shown(member)
-            && !self.presence.is_leaving(member)
+            && !self.presence.has(member)
             && !self.members.former.is_introduced(member)
             && (!self.members.is_partial() || self.has_passes())
     }

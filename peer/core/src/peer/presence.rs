@@ -33,8 +33,9 @@ pub(super) struct Presence {
 }
 
 impl Presence {
-    pub(super) fn is_leaving(&self, member: PeerId) -> bool {
-        self.leaving.contains_key(&member)
+    /// Whether the application has had this member's `join`, and not its `leave`.
+    pub(super) fn has(&self, member: PeerId) -> bool {
+        self.runs.contains_key(&member)
     }
 
     pub(super) fn deadline(&self, now: Mono) -> Option<Mono> {
@@ -47,7 +48,7 @@ impl Peer {
     /// Reports a member's `join` or its new record, and then its current values.
     pub(super) fn list(&mut self, record: Arc<Record>) {
         let (member, epoch) = (record.address(), record.run().epoch);
-        if self.presence.is_leaving(member) {
+        if self.presence.leaving.contains_key(&member) {
             self.report_leave(member);
         }
         self.out.push_back(Output::Listed(record));
@@ -56,7 +57,7 @@ impl Peer {
 
     /// Reports a member's `leave`, as soon as the broadcasts before its goodbye are delivered.
     pub(super) fn unlist(&mut self, member: PeerId) {
-        let is_listed = self.presence.runs.contains_key(&member);
+        let is_listed = self.presence.has(member);
         match self.members.goodbye_of(member).filter(|_| is_listed) {
             Some(run) => {
                 let until = self.now.mono + LAST_BROADCASTS_TIMEOUT;

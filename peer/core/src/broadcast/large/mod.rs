@@ -654,7 +654,7 @@ impl LargeMessages {
                         held.sources.push_back(link);
                     }
                 }
-                if has_timed_out {
+                if has_timed_out && !held.sources.is_empty() {
                     held.sources.rotate_left(1);
                 }
             }

@@ -282,6 +282,16 @@ fn patience_is_measured_in_progress() {
 }
 
 #[test]
+fn a_download_waits_for_a_link_after_its_only_source_has_refused_and_gone() {
+    let (message, mut all, mut out) = (large(1, 8).0, LargeMessages::default(), Vec::new());
+    all.offer(Mono::ZERO, LinkId(1), &message, &mut out);
+    all.on_refusal(Mono::ZERO, LinkId(1), &message.id);
+    all.forget_link(Mono::ZERO, LinkId(1));
+    all.on_timeout(PIECE_TIMEOUT, &neighbors(6), &|_| false, &mut out);
+    assert!(all.has(&message.id));
+}
+
+#[test]
 fn what_there_is_no_space_for_is_fetched_later() {
     let nobody = neighbors(6);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());

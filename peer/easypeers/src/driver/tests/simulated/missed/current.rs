@@ -85,6 +85,23 @@ fn the_leave_of_a_member_that_says_goodbye_comes_last() {
 
 #[test]
 #[ignore = "slow"]
+fn a_photo_that_arrives_while_the_room_chooses_a_host_comes_before_the_leave_of_the_old_one() {
+    for size in [20_000, 100_000, 500_000] {
+        on_both_transports(None, async |room| {
+            let people = room.fill::<10>().await;
+            let (host, guests) = people.split_first().unwrap();
+            host.say(&"x".repeat(size)).await;
+            host.close().await;
+            sleep(seconds(10)).await;
+            for person in guests {
+                assert_eq!(person.story_of(host), ["join", "xxxxxxxxxx", "leave"]);
+            }
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_value_of_a_killed_member_does_not_follow_its_leave() {
     on_both_transports(None, async |room| {
         let [anna, ben, _chloe] = room.fill().await;

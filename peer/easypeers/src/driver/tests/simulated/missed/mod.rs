@@ -463,3 +463,21 @@ fn a_viewers_line_stays_a_viewers_after_its_author_has_become_a_writer() {
         assert_eq!(roles, [false, true]);
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_member_that_closes_and_restarts_with_a_slower_clock_is_listed_at_once() {
+    on_both_transports(None, async |room| {
+        let ben = room.join(0).await;
+        for number in 1..8 {
+            for ahead_ms in [10_000, 0] {
+                let anna = room.start(number, ahead_ms, |_| {}).await;
+                anna.first_link().await;
+                sleep(seconds(2)).await;
+                assert_eq!(ben.peer.members().len(), 1, "member {number}");
+                anna.say("hello").await;
+                anna.close().await;
+            }
+        }
+    });
+}
