@@ -2,6 +2,7 @@
 //! them ranks.
 
 use easypeers_proto::wire::frame::MAX_MEMBERS;
+use easypeers_proto::wire::frame::Members as MembersFrame;
 
 use super::*;
 use crate::election::{Census, Entry};
@@ -164,6 +165,24 @@ fn a_killed_member_is_reported_and_joins_again_after_a_restart() {
     world.link(3, 4);
     run(&mut world, SECOND);
     assert_eq!(changes(&world)[0], ["-4", "+4"]);
+}
+
+/// A record that followed it by one incarnation would tie with the goodbye of the earlier run.
+#[test]
+fn a_member_does_not_supersede_its_own_former_record() {
+    let mut world = chain(2);
+    let from = world.nodes[0].mesh().member_neighbors()[0];
+    let own = Arc::clone(&list(&world, 0).own);
+    let former = MembersFrame {
+        records: vec![Arc::clone(&own)],
+        are_former: true,
+        ..MembersFrame::default()
+    };
+    world.edit_list(0, |list, now| {
+        list.on_frame(now.mono, from, former.into(), |_| true)
+    });
+    run(&mut world, 5 * SECOND);
+    assert_eq!(list(&world, 0).own, own);
 }
 
 #[test]
