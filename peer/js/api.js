@@ -429,6 +429,8 @@ export function define (Peer, defaultTracker) {
     get host () { return this.#peer.call('host') }
     get isHost () { return this.host === this.address }
 
+    now () { return this.#peer.call('now') }
+
     async resign () {
       if (this.#outbox.waiting > 0) await this.#outbox.settled()
       await this.#peer.call('resign')

@@ -814,6 +814,15 @@ export class Easypeers {
    * ```
    */
   resign (): Promise<void>
+  /**
+   * Returns the room's time in milliseconds since 1970, on which all members agree even if their devices' clocks are wrong. Until this peer has joined,
+   * it is the time of this device. From then on it does not go back, unless this peer was cut off and meets a room whose time is over two seconds behind.
+   * @example
+   * ```js
+   * peer.state('quiz').set('deadline', peer.now() + 30_000)
+   * ```
+   */
+  now (): number
 
   /**
    * Returns the shared state with this name. Each call with the same name returns the same object.

@@ -21,7 +21,7 @@
 use easypeers_proto::wire::frame::{
     Away, Beacons, Capabilities, ChunkRequest, Extra, Flip, Frame, Hidden, HostTimeout, Index,
     Keys, Latest, LinkRequest, Neighbor, Ping, Positions, Roster, Route, Shuffle, ShuffleReply,
-    Signal, Split, Tree, Want, Who,
+    Signal, Split, Time, Tree, Want, Who,
 };
 
 use crate::map::Map;
@@ -124,6 +124,7 @@ pub const PRICES: &[Price] = &[
     price(Keys::KIND, "KEYS", 4.0, true, "keys go back along a way"),
     price(Beacons::KIND, "BEACONS", 10.0, false, "two meshes may be joined"),
     price(Ping::KIND, "PING", 1.0, false, "we answer"),
+    price(Time::KIND, "TIME", 1.0, false, "we may answer, and adjust the room's time"),
     price(ChunkRequest::KIND, "CHUNK_REQUEST", 1.0, false, "none while it fetches a message: each piece goes out at most twice"),
     price(Capabilities::KIND, "CAPABILITIES", 1.0, false, "we may start a side channel"),
     price(Extra::KIND, "EXTRA", 25.0, false, "we may make extra connections, within their own limits"),

@@ -18,6 +18,7 @@
 //! - [`members`]: the list of the room's members. The private module `election` chooses the host
 //!   among them, and `liveness` decides whether a silent member is gone.
 //! - [`state`]: maps that all members share.
+//! - [`room_clock`]: the time on which all members agree.
 //! - [`budget`]: rate limits on the work that a neighbour's frames cause.
 //! - [`signal`]: WebRTC offers and answers, which travel through trackers or other members.
 //! - [`schedule`]: when to announce to a tracker.
@@ -55,6 +56,7 @@ pub mod random {
 }
 pub mod rate;
 pub mod reasons;
+pub mod room_clock;
 pub mod routing;
 pub mod schedule;
 pub mod session;

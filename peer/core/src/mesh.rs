@@ -248,6 +248,7 @@ impl Mesh {
             frame,
             Frame::Ping(_)
                 | Frame::Pong(_)
+                | Frame::Time(_)
                 | Frame::Neighbor(_)
                 | Frame::Positions(_)
                 | Frame::LinkRequest(_)
@@ -307,6 +308,7 @@ impl Mesh {
             Frame::Tree(place) => self.broadcast_input(now, broadcast::Input::Tree(link, place)),
             Frame::Members(_)
             | Frame::Roster(_)
+            | Frame::Time(_)
             | Frame::Index(_)
             | Frame::Present(_)
             | Frame::HostTimeout(_)

@@ -1,4 +1,4 @@
-//! The data that the application and the peer both access: the shared states, and the keepers that
+//! The data that the application and the peer both access: the shared states, the room's clock, and the keepers that
 //! persist documents in a tracker's store.
 //!
 //! A *document* is a shared state or other synchronised data, such as a Yjs document. The
@@ -21,6 +21,7 @@ use easypeers_proto::wire::state::Write;
 use easypeers_proto::{InfoHash, PeerId};
 
 use super::keep::{Job, Keeper, Trouble};
+use crate::room_clock::RoomClock;
 use crate::state::{Full, Tables};
 use crate::time::{Mono, Now};
 use crate::tracker::TrackerId;
@@ -51,6 +52,7 @@ pub struct Standing {
 #[derive(Debug)]
 pub struct Documents {
     pub tables: Tables,
+    pub clock: RoomClock,
     /// The edit key or the view key, if the room has keys. It must be set before the first
     /// membership.
     pub key: Option<Arc<Key>>,
@@ -251,6 +253,7 @@ impl Documents {
     /// generations.
     pub(super) fn join(&mut self, generation: u64) {
         self.former_tables.retain(|(other, _)| *other >= generation);
+        self.clock.leave_room();
         self.notifying_trackers.clear();
         self.choose_polling();
         if generation == self.generation {
@@ -464,6 +467,7 @@ impl SharedDocuments {
     pub fn new(home: InfoHash, swarm: InfoHash, is_json: fn(&str) -> bool) -> Self {
         Self(Arc::new(Mutex::new(Documents {
             tables: Tables::new(is_json),
+            clock: RoomClock::default(),
             key: None,
             user: None,
             is_open: false,

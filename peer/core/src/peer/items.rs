@@ -329,7 +329,10 @@ impl Peer {
             members::Output::TakenForCrashed => self.on_taken_for_crashed(),
             members::Output::Suspected(member) => self.excuse_if_hidden(member),
             members::Output::Reported => self.liveness.watch.on_reported(self.now.mono),
-            members::Output::Linked(link) => self.tell_absences(link),
+            members::Output::Linked(link) => {
+                self.advance_time();
+                self.tell_absences(link);
+            }
             members::Output::VoidPass => self.out.push_back(Output::Rejected),
             members::Output::BrokenRule(link) => self.broken_rule(link),
         }

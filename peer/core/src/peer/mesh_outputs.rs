@@ -23,6 +23,7 @@ impl Peer {
     /// the part that handles it.
     fn on_neighbor_frame(&mut self, from: Neighbor, frame: Frame, around: &dyn Surroundings) {
         match frame {
+            Frame::Time(frame) => self.on_time(from, frame),
             Frame::HostTimeout(frame) => self.on_host_timeout(from.peer, frame),
             Frame::Hidden(frame) => self.on_hidden(from.peer, frame),
             Frame::Away(frame) => self.on_away(from, frame),

@@ -6,6 +6,7 @@
 //! - `host` connects the [`Election`], which chooses the host and decides when this peer may enter
 //!   the room or must resynchronise.
 //! - `states` carries the messages of the [`Exchange`], which synchronises shared states.
+//! - `time` carries the frames that keep the room's time.
 //!
 //! In a room with keys, a *writer* has the edit key, and a *viewer* can only read. A *count* is a
 //! tracker's report of how many other peers are in the room. A member's *rank* is its place in the
@@ -16,6 +17,7 @@ mod host;
 mod states;
 #[cfg(test)]
 mod tests;
+mod time;
 
 use easypeers_proto::crypto::key::Key;
 use easypeers_proto::wire::frame::Roster;
@@ -91,6 +93,8 @@ pub(super) struct Room {
     /// For each receiver and stream, the version up to which [`Peer::prepend_recent_writes`] has
     /// already sent our writes.
     prepended_versions: Vec<((PeerId, u32), u64)>,
+    /// When the room's clock next has to run.
+    clock_due: Option<Mono>,
 }
 
 impl Room {
@@ -123,6 +127,7 @@ impl Room {
                 rotates_at: Mono::ZERO,
             },
             prepended_versions: Vec::new(),
+            clock_due: None,
         }
     }
 
@@ -152,6 +157,7 @@ impl Room {
             (self.has_writes && self.queued_broadcasts == 0).then_some(self.next_broadcast);
         let deadlines = [
             writes,
+            self.clock_due,
             self.exchange.poll_timeout(),
             self.election.poll_timeout(),
         ];
@@ -261,6 +267,7 @@ impl Peer {
         self.find_host();
         self.advance_exchange();
         self.find_host();
+        self.advance_time();
         self.advance_heartbeats();
         self.update_standing();
         self.send_host_requests();

@@ -104,6 +104,24 @@ impl Easypeers {
         self.shared.host(self.address())
     }
 
+    /// The room's time in milliseconds since 1970, on which all members agree even if their
+    /// devices' clocks are wrong. Use it for deadlines and countdowns.
+    ///
+    /// Until this peer has [joined](Self::joined), it is the time of this device. From then on it
+    /// does not go back, unless this peer was cut off and meets a room whose time is over two
+    /// seconds behind.
+    ///
+    /// ```no_run
+    /// # fn run(peer: easypeers::Easypeers) -> Result<(), easypeers::AppError> {
+    /// peer.state("quiz")?.set("deadline", &(peer.now() + 30_000))?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn now(&self) -> u64 {
+        self.states().room_ms()
+    }
+
     /// Makes the next member the host, after this peer's messages and writes have gone out. This
     /// peer becomes the last in the order of succession.
     ///

@@ -64,6 +64,7 @@ enum Call {
     Me,
     ViewKey,
     Host,
+    Now,
     ServesAsHost,
     Resign,
     /// How far the peer has got in resynchronising with its room.
@@ -231,6 +232,7 @@ impl Binding {
                 Call::Me => now(events::member(&peer.me())),
                 Call::ViewKey => now(peer.view_key()),
                 Call::Host => now(peer.host().map(|host| host.to_string())),
+                Call::Now => now(peer.now()),
                 Call::ServesAsHost => now(peer.serves_as_host()),
                 Call::Resign => later(async move { peer.resign().await }),
                 Call::Standing => now(state::standing(&peer)),

@@ -53,6 +53,8 @@ pub(crate) struct States {
     /// timestamp of a pass (the backend's signed permission) has shown that the device's clock is
     /// wrong.
     clock_offset_ms: AtomicI64,
+    /// The monotonic clock of the room's time, which outlasts the memberships.
+    clock: Clock,
 }
 
 impl States {
@@ -68,6 +70,7 @@ impl States {
             changed: Notify::new(),
             revision: AtomicU64::new(0),
             clock_offset_ms: AtomicI64::new(0),
+            clock: Clock::start(),
         }
     }
 
@@ -99,6 +102,19 @@ impl States {
 
     pub(crate) fn wall_ms(&self) -> u64 {
         self.corrected(Clock::start()).wall_ms()
+    }
+
+    /// The room's time in milliseconds since 1970.
+    pub(crate) fn room_ms(&self) -> u64 {
+        let mut documents = self.lock();
+        documents.clock.read(self.corrected(self.clock).both())
+    }
+
+    /// Starts the clock of a new membership.
+    pub(crate) fn start_clock(&self) -> Clock {
+        let mut documents = self.lock();
+        documents.clock.membership_start = self.clock.now();
+        self.corrected(Clock::start())
     }
 
     /// The timestamp for a write to a shared state that is made now.

@@ -18,6 +18,7 @@
 //! - `direct`, `routing` and `latest`: messages to one member, and values of which only the newest
 //!   counts.
 //! - `members` and `absence`: the member list.
+//! - `time`: the room's time.
 //! - `extra`: further connections for large data.
 
 mod absence;
@@ -30,6 +31,7 @@ mod members;
 mod routing;
 #[cfg(test)]
 mod tests;
+mod time;
 mod topology;
 mod tree;
 
@@ -43,6 +45,7 @@ pub use members::{
     HostTimeout, Index, MAX_MEMBERS, MAX_RECORDS, Members, Passes, Present, Report, Roster,
 };
 pub use routing::{Ack, Keys, Route, RouteError, Sealed, Who};
+pub use time::Time;
 pub use topology::{
     Beacons, Flip, FlipStep, LinkRequest, Purpose, Shuffle, ShuffleReply, Signal, SignalKind,
     Split, WalkTarget,
@@ -328,6 +331,8 @@ frames! {
     Hidden,
     /// 0x67: a silent member is expected back.
     Away,
+    /// 0x70: the room's time according to the sender.
+    Time,
 }
 
 impl Frame {

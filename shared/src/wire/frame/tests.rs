@@ -290,6 +290,17 @@ fn named() -> Vec<(&'static str, Frame)> {
             }
             .into(),
         ),
+        (
+            "time",
+            Time {
+                asks: true,
+                sent_ms: 300,
+                echo_ms: 1,
+                room_ms: 3000,
+                host_entered_ms: 1000,
+            }
+            .into(),
+        ),
         ("host_timeout", HostTimeout::new(author, 3000).into()),
         ("hidden", Hidden::new(1000).into()),
         ("away", Away::new(author, 300, 3000).into()),

@@ -9,7 +9,7 @@
 //! - `mishaps` injects the faults.
 //! - The scripted tests cover changes of the host (`host`, `takeover`, `blocking`, `options`),
 //!   partitions that heal (`healing`, `sparse`), members with old data (`stale`), large and
-//!   overloaded rooms (`crowds`), authentication (`passes`) and the last messages before a close
+//!   overloaded rooms (`crowds`), authentication (`passes`), the room's time (`time`) and the last messages before a close
 //!   (`leaving`).
 
 mod blocking;
@@ -27,6 +27,7 @@ mod stale;
 mod successor;
 mod takeover;
 mod tally;
+mod time;
 
 use std::ops::Range;
 use std::time::Duration;

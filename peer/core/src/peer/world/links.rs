@@ -184,6 +184,18 @@ impl World {
         self.queue.retain(|_, (to, ..)| *to != at);
     }
 
+    /// Lets a test change the frames that a node has sent, and that have not arrived yet.
+    pub(crate) fn edit_frames_of(&mut self, from: usize, edit: impl Fn(&mut Frame)) {
+        for (to, link, arrival) in self.queue.values_mut() {
+            if let Arrival::Frame(Outgoing::Frame(frame)) = arrival
+                && *to != from
+                && self.ends.get(link).is_some_and(|ends| ends.contains(&from))
+            {
+                edit(frame);
+            }
+        }
+    }
+
     /// Schedules the arrival at the link's other end, after applying the faults and delays that the
     /// test has set.
     pub(crate) fn send(&mut self, from: usize, link: LinkId, mut arrival: Arrival) {

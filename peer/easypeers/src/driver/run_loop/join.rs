@@ -26,7 +26,7 @@ use crate::driver::v1_bridge::V1Bridge;
 use crate::event_queue::EventSender;
 use crate::link::Transport;
 use crate::model::{DEFAULT_MAX_PEERS, Options, Shared, View};
-use crate::rt::{self, Clock};
+use crate::rt;
 use crate::tracker::Trackers;
 
 /// How many events from links (connections to other peers) are queued for the event loop. Beyond
@@ -86,7 +86,7 @@ impl Membership {
             shared,
             account,
         } = setup;
-        let clock = shared.states.corrected(Clock::start());
+        let clock = shared.states.start_clock();
         let (chosen, max_peers) = (max_peers, max_peers.unwrap_or(DEFAULT_MAX_PEERS));
         let me = credentials.address;
         let identity = &credentials.identity;
