@@ -320,7 +320,7 @@ export interface SharedState<T = Record<string, any>> {
    * `removed` or `closed`. Nothing is changed then.
    * @example
    * ```js
-   * const likes = peer.state('post').update('likes', count => (count ?? 0) + 1)
+   * peer.state('post').update('comments', (comments = []) => [...comments, 'Well done'])
    * ```
    */
   update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key]): T[Key]
@@ -332,6 +332,20 @@ export interface SharedState<T = Record<string, any>> {
    * ```
    */
   update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key] | undefined): T[Key] | undefined
+  /**
+   * Adds a whole number to a key, which starts at 0. Every member's increments count exactly once, also if they were made offline or their author has left.
+   * `set` and `delete` discard the increments before them.
+   * @param key The map key, of at most 255 bytes.
+   * @param by A whole number, which may be negative. The default is 1.
+   * @returns The total as this peer sees it.
+   * @throws `invalid_argument` if `by` is not a whole number. `bad_value` if the key's value or the total is not a safe integer. `too_long`, `read_only`, `removed`
+   * or `closed`. Nothing is changed then.
+   * @example
+   * ```js
+   * peer.state('post').increment('likes')
+   * ```
+   */
+  increment (key: keyof T & string, by?: number): number
   /**
    * Removes a key for all members.
    * @param key The map key.

@@ -116,6 +116,8 @@ export interface SharedMap<T = Record<string, any>> extends Persistence {
   set: <Key extends keyof T & string>(key: Key, value: T[Key]) => void
   /** Waits until the state is loaded, and then calls `state.update`. */
   update: <Key extends keyof T & string>(key: Key, next: (now: T[Key] | undefined) => T[Key] | undefined) => void
+  /** Adds a whole number to a key at once, as `state.increment` does. The default is 1. */
+  increment: (key: keyof T & string, by?: number) => void
   /** Removes a key at once. */
   delete: (key: keyof T & string) => void
 }

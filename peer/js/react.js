@@ -487,7 +487,7 @@ function updateWhenReady (peer, state, isKept, key, next) {
 }
 
 /**
- * Opens a state. The functions `set`, `delete` and `update` wait for a peer if there is none yet.
+ * Opens a state. The functions `set`, `delete`, `increment` and `update` wait for a peer if there is none yet.
  * @param {MaybePeer} peer
  * @param {string} name
  * @param {boolean | string | undefined} keep
@@ -513,6 +513,7 @@ function useOpenState (peer, name, keep) {
     return {
       set: (/** @type {string} */ key, /** @type {unknown} */ value) => overwrite(key, state => state.set(key, value)),
       delete: (/** @type {string} */ key) => overwrite(key, state => state.delete(key)),
+      increment: (/** @type {string} */ key, /** @type {number} */ by) => withState((_, state) => state.increment(key, by)),
       update: (/** @type {string} */ key, /** @type {Update} */ next) =>
         withState((peer, state) => updateWhenReady(peer, state, !!keep, key, next))
     }

@@ -4,7 +4,7 @@
 // wraps it in a Proxy.
 //
 // A state is *current* when it is up to date with the room, and *kept* if a tracker stores it.
-import { callable, text } from './checks.js'
+import { callable, shown, text } from './checks.js'
 import { failure, invalid } from './errors.js'
 import { HEALTH, createHealth } from './health.js'
 import { Listeners } from './listeners.js'
@@ -55,7 +55,7 @@ export function openState (name, peer, onOpen) {
   /**
    * Calls Rust about this state. `after` matters only to `changes`, which returns the new version
    * and then the changes since `after`.
-   * @param {'open' | 'get' | 'write' | 'read' | 'update' | 'due' | 'rerun' | 'changes' | 'status' | 'loaded' | 'save' | 'merge' | 'saveUpdates' | 'mergeUpdates'} verb
+   * @param {'open' | 'get' | 'write' | 'increment' | 'read' | 'update' | 'due' | 'rerun' | 'changes' | 'status' | 'loaded' | 'save' | 'merge' | 'saveUpdates' | 'mergeUpdates'} verb
    * @param {string} key @param {number} after @param {string | Uint8Array} [body]
    */
   const call = (verb, key = '', after = 0, body) => peer().call('state', [verb, name, key, after], body)
@@ -113,6 +113,18 @@ export function openState (name, peer, onOpen) {
     return value
   }
 
+  /** @param {string} key @param {number} by */
+  function increment (key, by = 1) {
+    refuseNesting()
+    if (!Number.isSafeInteger(by)) throw invalid(`increment adds a whole number, not ${shown(by)}`)
+    const total = call('increment', text('a key', key), 0, String(by))
+    if (total === false) throw failure('closed', 'the peer is closed')
+    missed.delete(key)
+    onWritten()
+    emitChanges()
+    return total
+  }
+
   /** Whether the room or the store may have keys that this peer has never seen. */
   function isLoading () {
     const [current, isLoaded] = call('status')
@@ -145,6 +157,7 @@ export function openState (name, peer, onOpen) {
     get,
     set,
     update,
+    increment,
     /** @param {string} key */
     delete: key => write(key),
     async erase () {

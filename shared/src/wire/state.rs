@@ -1,7 +1,7 @@
 //! The encoding of writes to a *shared state*, a map of JSON values that every member of a room has
 //! a copy of. The same bytes are sent to other peers and stored.
 //!
-//! The first byte is the format, 1 or 2. Writes follow it without a separator:
+//! The first byte is the format, 1, 2 or 3. Writes follow it without a separator:
 //!
 //! | field | bytes |
 //! | --- | --- |
@@ -9,11 +9,15 @@
 //! | time | number: of two writes to a key, the higher one wins |
 //! | author | 20 |
 //! | value | length and UTF-8: JSON, or empty if the key is deleted |
-//! | rank, only in format 2 | three numbers: confirmed, saves and drafts |
-//! | horizon, only in format 2 | number |
-//! | contributions, only in format 2 | their count, and three numbers for each: id, last and time |
+//! | rank, from format 2 on | three numbers: confirmed, saves and drafts |
+//! | horizon, from format 2 on | number |
+//! | contributions, from format 2 on | their count, and three numbers for each: id, last and time |
+//! | shares, only in format 3 | their count, and five numbers for each: id, born, steps, sum and 1 for a draft |
+//! | horizon and folded sum, only if there are shares | two numbers |
 //!
-//! The last three fields are the [`Lineage`]. Format 2 is used only if a write of the list has one.
+//! Rank, horizon and contributions are the [`Lineage`], and the rest is the [`Tally`]. A list has
+//! the lowest format that can hold its writes. A sum `n` is encoded as `2n`, or as `-2n - 1` if it
+//! is negative.
 
 use crate::PeerId;
 use crate::varint::{self, ReadError, Reader};
@@ -21,6 +25,10 @@ use crate::varint::{self, ReadError, Reader};
 /// The first byte of a list of writes.
 const FORMAT_PLAIN: u8 = 1;
 const FORMAT_WITH_LINEAGE: u8 = 2;
+const FORMAT_WITH_TALLY: u8 = 3;
+
+/// The most shares in a tally.
+pub const MAX_SHARES: usize = 8192;
 
 /// The most contributions in a lineage.
 pub const MAX_CONTRIBUTIONS: usize = 1024;
@@ -43,6 +51,77 @@ pub struct Write<'a> {
     pub value: &'a str,
     /// The updates that have led to the value.
     pub lineage: Lineage,
+    /// If it has shares, the write only adds those to the key. Its time is then that of the last
+    /// `set` that the tally has seen, and its value and lineage are empty.
+    pub tally: Tally,
+}
+
+/// Some or all of the increments of a key.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// The shares that were born up to this time are part of `folded`, or were overwritten.
+    pub horizon: u64,
+    /// The sum of the shares that are no longer listed.
+    pub folded: i64,
+    /// The shares that the write carries.
+    pub shares: Vec<Share>,
+}
+
+/// A series of increments by one author.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Share {
+    /// A random number that identifies the share.
+    pub id: u64,
+    /// When the share was begun, in milliseconds since 1970.
+    pub born: u64,
+    /// How many increments it has. Of two copies, the one with more is newer.
+    pub steps: u64,
+    /// The sum of those increments.
+    pub sum: i64,
+    /// The share has not left its author's device. Only that device's own storage says so.
+    pub is_draft: bool,
+}
+
+impl Tally {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let unsigned = |sum: i64| ((sum << 1) ^ (sum >> 63)) as u64;
+        varint::write(self.shares.len() as u64, out);
+        for share in &self.shares {
+            let (sum, draft) = (unsigned(share.sum), share.is_draft.into());
+            for number in [share.id, share.born, share.steps, sum, draft] {
+                varint::write(number, out);
+            }
+        }
+        if !self.shares.is_empty() {
+            varint::write(self.horizon, out);
+            varint::write(unsigned(self.folded), out);
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
+        let signed = |sum: u64| (sum >> 1) as i64 ^ ((sum & 1) as i64).wrapping_neg();
+        let (mut tally, count) = (Self::default(), reader.length()?);
+        if count > MAX_SHARES {
+            return Err(ReadError::Number);
+        }
+        for _ in 0..count {
+            tally.shares.push(Share {
+                id: reader.u64()?,
+                born: reader.u64()?,
+                steps: reader.u64()?,
+                sum: signed(reader.u64()?),
+                is_draft: match reader.u8()? {
+                    2.. => return Err(ReadError::Number),
+                    draft => draft == 1,
+                },
+            });
+        }
+        if count > 0 {
+            tally.horizon = reader.u64()?;
+            tally.folded = signed(reader.u64()?);
+        }
+        Ok(tally)
+    }
 }
 
 /// Says which *updates* a value includes. An update computes a key's value from its previous one.
@@ -123,7 +202,7 @@ impl Lineage {
 pub struct StateError;
 
 impl<'a> Write<'a> {
-    /// A write without a lineage.
+    /// A write without a lineage or a tally.
     #[must_use]
     pub fn new(key: &'a str, time: u64, author: PeerId, value: &'a str) -> Self {
         Self {
@@ -132,42 +211,48 @@ impl<'a> Write<'a> {
             author,
             value,
             lineage: Lineage::default(),
+            tally: Tally::default(),
         }
     }
 
     /// Encodes a list.
     #[must_use]
     pub fn encode_all(writes: &[Self]) -> Vec<u8> {
-        let has_lineage = writes.iter().any(Self::has_lineage);
-        let mut bytes = vec![if has_lineage {
-            FORMAT_WITH_LINEAGE
-        } else {
-            FORMAT_PLAIN
-        }];
+        let format = writes.iter().map(Self::format).fold(FORMAT_PLAIN, u8::max);
+        let mut bytes = vec![format];
         for write in writes {
-            write.encode_as(has_lineage, &mut bytes);
+            write.encode_as(format, &mut bytes);
         }
         bytes
     }
 
-    /// Appends the write, with its lineage if it has one.
+    /// Appends the write, in the lowest format that can hold it.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        self.encode_as(self.has_lineage(), out);
+        self.encode_as(self.format(), out);
     }
 
-    fn has_lineage(&self) -> bool {
-        self.lineage != Lineage::default()
+    fn format(&self) -> u8 {
+        if !self.tally.shares.is_empty() {
+            FORMAT_WITH_TALLY
+        } else if self.lineage != Lineage::default() {
+            FORMAT_WITH_LINEAGE
+        } else {
+            FORMAT_PLAIN
+        }
     }
 
-    fn encode_as(&self, has_lineage: bool, out: &mut Vec<u8>) {
+    fn encode_as(&self, format: u8, out: &mut Vec<u8>) {
         varint::write(self.key.len() as u64, out);
         out.extend_from_slice(self.key.as_bytes());
         varint::write(self.time, out);
         out.extend_from_slice(self.author.as_bytes());
         varint::write(self.value.len() as u64, out);
         out.extend_from_slice(self.value.as_bytes());
-        if has_lineage {
+        if format >= FORMAT_WITH_LINEAGE {
             self.lineage.encode(out);
+        }
+        if format == FORMAT_WITH_TALLY {
+            self.tally.encode(out);
         }
     }
 
@@ -176,26 +261,30 @@ impl<'a> Write<'a> {
     /// # Errors
     /// [`StateError`] if any part of it cannot be read.
     pub fn decode_all(bytes: &'a [u8]) -> Result<Vec<Self>, StateError> {
-        let [format @ (FORMAT_PLAIN | FORMAT_WITH_LINEAGE), rest @ ..] = bytes else {
+        let [format @ FORMAT_PLAIN..=FORMAT_WITH_TALLY, rest @ ..] = bytes else {
             return Err(StateError);
         };
-        let (mut reader, has_lineage) = (Reader::new(rest), *format == FORMAT_WITH_LINEAGE);
+        let mut reader = Reader::new(rest);
         let mut writes = Vec::new();
         while !reader.is_empty() {
-            writes.push(Self::read(&mut reader, has_lineage).map_err(|_| StateError)?);
+            writes.push(Self::read(&mut reader, *format).map_err(|_| StateError)?);
         }
         Ok(writes)
     }
 
-    fn read(reader: &mut Reader<'a>, has_lineage: bool) -> Result<Self, ReadError> {
+    fn read(reader: &mut Reader<'a>, format: u8) -> Result<Self, ReadError> {
         Ok(Self {
             key: reader.text(MAX_KEY)?,
             time: reader.u64()?,
             author: reader.peer_id()?,
             value: reader.text(usize::MAX)?,
-            lineage: match has_lineage {
-                true => Lineage::read(reader)?,
-                false => Lineage::default(),
+            lineage: match format {
+                FORMAT_PLAIN => Lineage::default(),
+                _ => Lineage::read(reader)?,
+            },
+            tally: match format {
+                FORMAT_WITH_TALLY => Tally::read(reader)?,
+                _ => Tally::default(),
             },
         })
     }
@@ -220,7 +309,7 @@ mod tests {
         let bytes = hex::decode(format!("010161ac02{author}025b5d02c3bc01{author}00")).unwrap();
         assert_eq!(Write::encode_all(&writes), bytes);
         assert_eq!(Write::decode_all(&bytes).unwrap(), writes);
-        for bad in [&bytes[..bytes.len() - 1], &[3], &[]] {
+        for bad in [&bytes[..bytes.len() - 1], &[4], &[]] {
             assert_eq!(Write::decode_all(bad), Err(StateError));
         }
     }
@@ -259,9 +348,39 @@ mod tests {
         );
     }
 
+    /// Stores keep this format too.
+    #[test]
+    fn golden_vector_with_a_tally() {
+        let mut writes = [
+            Write::new("a", 300, AUTHOR, "7"),
+            Write::new("a", 300, AUTHOR, ""),
+        ];
+        let share = Share {
+            id: 7,
+            born: 302,
+            steps: 4,
+            sum: -2,
+            is_draft: true,
+        };
+        writes[1].tally = Tally {
+            horizon: 301,
+            folded: 5,
+            shares: vec![share],
+        };
+        let start = format!("0161ac02{}", "02".repeat(20));
+        let text = format!("03{start}0137000000000000{start}0000000000000107ae02040301ad020a");
+        let bytes = hex::decode(text).unwrap();
+        assert_eq!(Write::encode_all(&writes), bytes);
+        assert_eq!(Write::decode_all(&bytes).unwrap(), writes);
+
+        writes[1].tally.shares = vec![share; MAX_SHARES + 1];
+        let too_many = Write::encode_all(&writes);
+        assert_eq!(Write::decode_all(&too_many), Err(StateError));
+    }
+
     proptest! {
         #[test]
-        fn writes_that_are_read_are_written_the_same(format in 1..3u8, rest in proptest::collection::vec(0..3u8, 0..60)) {
+        fn writes_that_are_read_are_written_the_same(format in 1..4u8, rest in proptest::collection::vec(0..3u8, 0..60)) {
             let bytes = [&[format], &rest[..]].concat();
             if let Ok(writes) = Write::decode_all(&bytes) {
                 let again = Write::encode_all(&writes);

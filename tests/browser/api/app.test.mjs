@@ -207,3 +207,52 @@ for (const kind in kinds) {
     })
   })
 }
+
+for (const kind of Object.keys(kinds)) {
+  test(`${kind}: increments add up, and wrong ones change nothing`, { skip, timeout }, async () => {
+    const { ann, bob } = await pair(kind)
+    const have = likes => Promise.all([ann, bob].map(one => until(`${likes} likes`, () => one.run(likes => easypeers.state('post').get('likes') === likes, likes))))
+    await Promise.all([ann, bob].map(one => one.run(() => {
+      for (let count = 0; count < 50; count++) easypeers.state('post').increment('likes')
+    })))
+    await have(100)
+    assert.deepEqual(await ann.run(async () => {
+      const post = easypeers.state('post')
+      await post.loaded
+      post.set('title', 'Hello')
+      post.on('change', ({ key, value, from }) => got.push([key, value, from === easypeers.address]))
+      const wrong = [['likes', 0.5], ['likes', '1'], ['likes', null], ['likes', NaN], [7], ['title'], ['likes', Number.MAX_SAFE_INTEGER], ['__proto__']]
+      const codes = await Promise.all(wrong.map(args => codeOf(() => post.increment(...args))))
+      return [codes, await codeOf(() => post.update('other', () => post.increment('likes'))), post.increment('likes', -30), got.splice(0), post.toJSON()]
+    }), [[...Array(5).fill('invalid_argument'), ...Array(3).fill('bad_value')], 'bad_value', 70, [['likes', 70, true]], { title: 'Hello', likes: 70 }])
+    await have(70)
+    await bob.run(() => {
+      easypeers.state('post').set('likes', 5)
+      easypeers.state('post').increment('likes')
+    })
+    await have(6)
+    assert.equal(await ann.run(() => easypeers.close().then(() => codeOf(() => easypeers.state('post').increment('likes')))), 'closed')
+  })
+}
+
+test('a page whose clock is three hours ahead has the time of the room, also after the host has left', { skip, timeout }, async () => {
+  const topic = hex20()
+  const host = await start('Node', topic, { name: 'Host' })
+  await host.run(() => easypeers.joined())
+  const { page } = await lab.open('peer', `#${lab.tracker.http}`, () => {
+    const { now } = Date
+    Date.now = () => now() + 3 * 3_600_000
+  })
+  await page.waitForFunction(() => globalThis.ready)
+  await page.evaluate(topic => globalThis.join(topic, {}), topic)
+  await page.evaluate(() => easypeers.joined())
+  // The time that is read in between must lie between the two readings of the other clock, however slow the machine is.
+  const isInStep = async read => {
+    const [before, time, after] = [await read(), await page.evaluate(() => easypeers.now()), await read()]
+    return before - 25 <= time && time <= after + 25
+  }
+  await until('the same time', () => isInStep(() => host.run(() => easypeers.now())))
+  await host.run(() => easypeers.close())
+  await until('the page is the host', () => page.evaluate(() => easypeers.isHost))
+  await until('the time goes on', () => isInStep(Date.now))
+})

@@ -506,6 +506,8 @@ test('useSharedMap shows a whole state, and unchanged values keep their identity
   await bob.download.allow()
   for (const one of [ann, bob]) await one.shows('a3+b1,true,true')
   assert.deepEqual(await ann.page.evaluate(() => [app.board.values.b === app.before.values.b, app.board.set === app.before.set]), [true, true])
+  for (const one of [ann, bob]) await one.page.evaluate(() => app.board.increment('likes'))
+  await until('two likes', () => ann.page.evaluate(() => app.board.values.likes === 2))
   await ann.render({ topic: hex20() })
   await ann.shows(',true,true')
 })

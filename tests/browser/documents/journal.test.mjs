@@ -102,6 +102,32 @@ test('writes survive reloads while the store is down, encrypted, and are saved w
   assert.deepEqual(await words(await visit(await newBrowser(), topic, options)), ['first,second', 'first,second'])
 })
 
+test('an increment counts once across a reload, with the store up or down, and after its tab is closed', { skip, timeout }, async () => {
+  const topic = hex20()
+  const like = page => page.evaluate(() => board.increment('likes'))
+  const likes = page => page.evaluate(() => board.loaded.then(() => board.get('likes')))
+  const page = await visit(await newBrowser(), topic)
+  await words(page)
+  await like(page)
+  assert.equal(await likes(await visit(page, topic)), 1)
+  await hasEntries(page, 0)
+
+  isStoreDown = true
+  await like(page)
+  await hasEntries(page, 1)
+  await visit(page, topic)
+  await like(page)
+  await hasEntries(page, 2)
+  const next = await page.context().newPage()
+  await next.goto(page.url())
+  await page.close({ runBeforeUnload: false })
+
+  isStoreDown = false
+  assert.equal(await likes(await visit(next, topic)), 3)
+  await hasEntries(next, 0)
+  assert.equal(await likes(await visit(await newBrowser(), topic)), 3)
+})
+
 test('two tabs lose nothing, and a wrong password or a view key leaves the entries alone', { skip, timeout }, async () => {
   const key = await Issuer.newKey()
   for (const secret of [{ password: 'right' }, { key }]) {

@@ -22,7 +22,7 @@ use easypeers_proto::{InfoHash, PeerId};
 
 use super::keep::{Job, Keeper, Trouble};
 use crate::room_clock::RoomClock;
-use crate::state::{Full, Tables};
+use crate::state::{Full, Reach, Tables};
 use crate::time::{Mono, Now};
 use crate::tracker::TrackerId;
 
@@ -171,6 +171,29 @@ impl Documents {
         Ok(())
     }
 
+    /// Adds `by` to the key of `write`, whose `time` is the wall clock. `id` must be random. Returns
+    /// the new total, or `None` if the value or the total is not a whole number of at most 53 bits.
+    ///
+    /// # Errors
+    /// [`Full`] if the write would exceed a limit. Nothing changes then, nor with `None`.
+    pub fn increment(
+        &mut self,
+        name: &str,
+        write: Write<'_>,
+        (by, id): (i64, u64),
+    ) -> Result<Option<i64>, Full> {
+        let reach = match self.is_current(name, write.time) {
+            true if self.standing.is_linked => Reach::Linked,
+            true if !self.standing.lacks_tracker => Reach::Alone,
+            _ => Reach::Offline,
+        };
+        let total = self.tables.increment(name, write, (by, id), reach)?;
+        if total.is_some() {
+            self.on_written(name);
+        }
+        Ok(total)
+    }
+
     /// Ends the update that [`Tables::begin_update`] has begun. The `time` of the write is the wall
     /// clock, and its value is empty if no function has changed anything. `is_new` says that a new
     /// function has run. Returns the slot in which to keep that function, if it is needed again.
@@ -192,11 +215,11 @@ impl Documents {
         Ok(slot)
     }
 
-    /// Confirms the updates that were made while their states were not current. Call it while the
+    /// Confirms the updates and increments that were made while their states were not current. Call it while the
     /// states are up to date with the other members. Returns whether there were any.
-    pub(super) fn confirm_drafts(&mut self) -> bool {
+    pub(super) fn confirm_drafts(&mut self, wall_ms: u64) -> bool {
         let mut has_confirmed = false;
-        for name in self.tables.with_drafts() {
+        for name in self.tables.with_drafts(self.standing.is_linked) {
             let keeper = self
                 .keepers
                 .iter_mut()
@@ -206,6 +229,9 @@ impl Documents {
                 .is_none_or(|keeper| keeper.is_current(self.standing.is_linked))
             {
                 let version = self.tables.version();
+                if self.standing.is_linked {
+                    self.tables.confirm_shares(&name, wall_ms, true);
+                }
                 has_confirmed |= self.tables.confirm_drafts(&name);
                 // The values are the same as before, so a state that is saved stays saved.
                 if let Some(keeper) = keeper.filter(|_| self.tables.version() != version) {
@@ -401,7 +427,7 @@ impl Documents {
     #[must_use]
     pub fn unsaved_writes(&self, id: u64) -> Option<Vec<u8>> {
         let keeper = self.keepers.iter().find(|keeper| keeper.id == id)?;
-        keeper.unsaved_writes(&self.tables)
+        keeper.unsaved_writes(&self.tables, self.standing.lacks_tracker)
     }
 
     fn keeper_of(&self, state: &str) -> Option<&Keeper> {

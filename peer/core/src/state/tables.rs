@@ -7,19 +7,23 @@
 //! Of two writes to a key, the one with the higher time wins, then the one with the higher rank,
 //! author and fingerprint. A write gets its time from the wall clock, but is always later than the
 //! write that it replaces. An *update* keeps the time of the value from which it was computed, and
-//! raises the rank (see `updates`).
+//! raises the rank (see `updates`). *Increments* are added on top of the winning write (see
+//! `counters`).
 //!
 //! Our own writes have tighter limits than those of other members. When a partitioned room
 //! reconnects, the states can therefore be merged even if both halves are full.
 
+mod counters;
 mod updates;
 
 use std::sync::Arc;
 
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::state::{Lineage, Rank, StateError, Write};
+use easypeers_proto::wire::state::{Lineage, Rank, Share, StateError, Write};
 use sha1::{Digest, Sha1};
 
+use self::counters::Counter;
+pub(crate) use self::counters::Reach;
 use self::updates::{Author, Basis, Update};
 
 /// A map key that is not allowed, because assigning it to a JavaScript object would replace the
@@ -71,16 +75,17 @@ pub struct Change {
 
 #[derive(Debug, Clone)]
 struct Entry {
-    /// The key with its current value and author.
+    /// The key with the value and author of the winning write, without the increments.
     now: Change,
     /// The time of the last `set`, or 0 if only updates have made the value.
     time: u64,
     lineage: Lineage,
     /// It is 0 if the entry is [absent](Self::absent).
     fingerprint: u64,
+    counter: Counter,
     /// Our own updates of this key, the oldest first.
     updates: Vec<Update>,
-    /// What the application sees in place of `now`, until our updates that `now` lacks have run
+    /// What the application sees in place of the value, until our updates that `now` lacks have run
     /// again.
     shown: Option<Change>,
     /// The version of the last change that is visible to the application, or 0.
@@ -90,8 +95,8 @@ struct Entry {
 }
 
 impl Entry {
-    /// An entry that is not sent to anybody, and loses against every write. It holds our updates of
-    /// a missing key, or shows the application that a write was undone or belongs to another room.
+    /// An entry that is not sent to anybody, and loses against every write. It holds the increments or our updates of
+    /// a key that was never written, or shows the application that a write was undone or belongs to another room.
     fn absent(key: &str, author: PeerId) -> Self {
         Self::new(Write::new(key, 0, author, ""), 0)
     }
@@ -106,6 +111,7 @@ impl Entry {
             time: write.time,
             lineage: write.lineage,
             fingerprint,
+            counter: Counter::default(),
             updates: Vec::new(),
             shown: None,
             changed: 0,
@@ -123,23 +129,26 @@ impl Entry {
         )
     }
 
+    /// The key with its value, including the increments.
+    fn current(&self) -> &Change {
+        self.counter.total.as_ref().unwrap_or(&self.now)
+    }
+
     fn visible(&self) -> &Change {
-        self.shown.as_ref().unwrap_or(&self.now)
+        self.shown.as_ref().unwrap_or_else(|| self.current())
     }
 
     fn write(&self) -> Write<'_> {
+        let value = self.now.value.as_deref().unwrap_or("");
         Write {
-            key: &self.now.key,
-            time: self.time,
-            author: self.now.author,
-            value: self.now.value.as_deref().unwrap_or(""),
             lineage: self.lineage.clone(),
+            ..Write::new(&self.now.key, self.time, self.now.author, value)
         }
     }
 
     /// The bytes of the key and the value, or `None` if the key is deleted.
     fn size(&self) -> Option<usize> {
-        let value = self.now.value.as_ref()?;
+        let value = self.current().value.as_ref()?;
         Some(value.len().saturating_add(self.now.key.len()))
     }
 
@@ -151,6 +160,7 @@ impl Entry {
         let texts = self.size().unwrap_or(self.now.key.len());
         texts
             .saturating_add(lineage)
+            .saturating_add(self.counter.weight(&self.now.key))
             .saturating_add(ENTRY_OVERHEAD_BYTES)
     }
 }
@@ -167,6 +177,8 @@ struct Table {
     changed: u64,
     written: u64,
     author: Author,
+    /// A counter may have a share that is a draft.
+    has_draft_shares: bool,
 }
 
 impl Table {
@@ -184,14 +196,29 @@ impl Table {
         self.entries.get_mut(at)
     }
 
-    fn encode(&self, wanted: &dyn Fn(&Entry) -> bool) -> Vec<u8> {
+    /// Encodes the writes that `wanted` selects, and the shares of counters that `wanted_share`
+    /// selects. That gets the version at which this peer last changed the share, or 0.
+    fn encode(
+        &self,
+        wanted: &dyn Fn(&Entry) -> bool,
+        wanted_share: &dyn Fn(&Entry, &Share, u64) -> bool,
+        marks_drafts: bool,
+    ) -> Vec<u8> {
         let mut writes = Vec::new();
         for entry in &self.entries {
             if entry.fingerprint != 0 && wanted(entry) {
                 writes.push(entry.write());
             }
+            let wanted = |share: &Share, written| wanted_share(entry, share, written);
+            writes.extend(entry.counter.write(&entry.now.key, marks_drafts, &wanted));
         }
         Write::encode_all(&writes)
+    }
+
+    /// Encodes this peer's own writes from this version on, or everything for the version 0.
+    fn encode_from(&self, version: u64) -> Vec<u8> {
+        let is_new = |_: &Entry, _: &Share, written| written >= version;
+        self.encode(&|entry| entry.written >= version, &is_new, false)
     }
 }
 
@@ -305,15 +332,19 @@ impl Tables {
     pub fn set(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
         write.time = write.time.clamp(1, MAX_WRITE_TIME_AHEAD / 2);
         if let Some(old) = self.table(name).and_then(|table| table.get(write.key)) {
-            write.time = write.time.max(old.time.saturating_add(1));
+            write.time = (old.counter.next_time(write.time)).max(old.time.saturating_add(1));
             write.lineage = updates::overwritten(&old.lineage, write.time);
         }
         self.put_own(name, write)
     }
 
-    /// Checks the limits of a single state, which apply only to our own writes, and applies the
-    /// write.
     fn put_own(&mut self, name: &str, write: Write<'_>) -> Result<(), Full> {
+        self.check_size(name, &write)?;
+        self.put(name, write, true)
+    }
+
+    /// Checks the limits of a single state, which apply only to our own writes.
+    fn check_size(&self, name: &str, write: &Write<'_>) -> Result<(), Full> {
         let table = self.table(name);
         let old = table.and_then(|table| table.get(write.key));
         let (keys, bytes) = table.map_or((0, 0), |table| (table.keys, table.bytes));
@@ -328,7 +359,7 @@ impl Tables {
                 return Err(Full("the keys and values of a state have 1.1 MB at most"));
             }
         }
-        self.put(name, write, true)
+        Ok(())
     }
 
     /// Applies the writes of other members. Returns how many were refused because they are invalid
@@ -340,6 +371,11 @@ impl Tables {
         let mut refused = 0usize;
         for write in Write::decode_all(bytes)? {
             let limit = MAX_WRITE_TIME_AHEAD.saturating_add(wall_ms);
+            if !write.tally.shares.is_empty() {
+                let is_taken = write.key != RESERVED_KEY && self.merge_tally(name, &write, limit);
+                refused = refused.saturating_add(usize::from(!is_taken));
+                continue;
+            }
             let is_valid = write.time <= limit
                 && (write.time > 0 || write.lineage.rank != Rank::default())
                 && updates::is_within(&write.lineage, limit)
@@ -361,9 +397,13 @@ impl Tables {
         if old.is_some_and(|old| old.order() >= entry.order()) {
             return Ok(());
         }
+        let is_set = entry.lineage.rank == Rank::default();
+        if let Some(old) = old.filter(|_| !(is_own && is_set)) {
+            entry.counter = old.counter.clone();
+            entry.recount(name, entry.now.author);
+        }
         let growth = entry.weight().saturating_sub(old.map_or(0, Entry::weight));
         let at = self.make_room(name, growth, is_own)?;
-        let is_set = entry.lineage.rank == Rank::default();
         let mut before = None;
         if let Some(table) = self.tables.get_mut(at) {
             let id = table.author.id;
@@ -420,13 +460,13 @@ impl Tables {
         };
         let found = table.find(key);
         if let Some(old) = found.ok().and_then(|at| table.entries.get(at)) {
-            self.digest ^= old.fingerprint;
+            self.digest ^= old.fingerprint ^ old.counter.fingerprint;
             self.weight = self.weight.saturating_sub(old.weight());
             table.keys = table.keys.saturating_sub(old.size().is_some().into());
             table.bytes = table.bytes.saturating_sub(old.size().unwrap_or(0));
         }
         if let Some(new) = &new {
-            self.digest ^= new.fingerprint;
+            self.digest ^= new.fingerprint ^ new.counter.fingerprint;
             self.weight = self.weight.saturating_add(new.weight());
             table.keys = table.keys.saturating_add(new.size().is_some().into());
             table.bytes = table.bytes.saturating_add(new.size().unwrap_or(0));
@@ -451,10 +491,7 @@ impl Tables {
         let has_too_many =
             |table: &&Table| table.entries.len().saturating_sub(table.keys) > MAX_DELETED;
         while let Some(table) = self.tables.get(at).filter(has_too_many) {
-            let deleted = table
-                .entries
-                .iter()
-                .filter(|entry| entry.now.value.is_none());
+            let deleted = table.entries.iter().filter(|entry| entry.size().is_none());
             let oldest = deleted.min_by_key(|entry| entry.order());
             let key = oldest
                 .map(|entry| entry.now.key.clone())
@@ -489,26 +526,28 @@ impl Tables {
     /// and otherwise this peer's own writes after that version.
     #[must_use]
     pub fn encode(&self, name: &str, after: u64) -> Vec<u8> {
-        let wanted = |entry: &Entry| after == 0 || entry.written > after;
-        (self.table(name)).map_or_else(|| Write::encode_all(&[]), |table| table.encode(&wanted))
+        let first = after.saturating_add((after > 0).into());
+        (self.table(name)).map_or_else(|| Write::encode_all(&[]), |table| table.encode_from(first))
     }
 
     /// The writes to a state that `other` lacks, for [`merge`](Self::merge). Empty if there are
-    /// none.
-    pub(crate) fn lacking_in(&self, name: &str, other: &Self) -> Vec<u8> {
+    /// none. Use `marks_drafts` only for bytes that stay on this device.
+    pub(crate) fn lacking_in(&self, name: &str, other: &Self, marks_drafts: bool) -> Vec<u8> {
         let theirs = other.table(name);
-        let lacks = |entry: &Entry| {
-            let found = theirs.and_then(|table| table.get(&entry.now.key));
-            found.is_none_or(|other| other.order() < entry.order())
+        let find = |entry: &Entry| theirs?.get(&entry.now.key);
+        let lacks = |entry: &Entry| find(entry).is_none_or(|other| other.order() < entry.order());
+        let lacks_share = |entry: &Entry, share: &Share, _| {
+            find(entry).is_none_or(|other| other.counter.lacks(share))
         };
-        let writes = self.table(name).map(|table| table.encode(&lacks));
+        let writes =
+            (self.table(name)).map(|table| table.encode(&lacks, &lacks_share, marks_drafts));
         // The first byte is the format.
         writes.filter(|bytes| bytes.len() > 1).unwrap_or_default()
     }
 
     /// Undoes the writes to a state that `other` lacks.
     pub(crate) fn revert_to(&mut self, name: &str, other: &Self) {
-        let lacking = self.lacking_in(name, other);
+        let lacking = self.lacking_in(name, other, false);
         let at = self.position(name);
         let (Some(at), Ok(writes)) = (at, Write::decode_all(&lacking)) else {
             return;
@@ -532,7 +571,7 @@ impl Tables {
         tables.map(move |table| {
             (
                 table.name.as_str(),
-                table.encode(&|entry| entry.written > after),
+                table.encode_from(after.saturating_add(1)),
             )
         })
     }
@@ -541,16 +580,28 @@ impl Tables {
     /// list `known`.
     pub(super) fn others_than(&self, known: &[u64]) -> impl Iterator<Item = (&str, Vec<u8>)> {
         let lacks = |entry: &Entry| known.binary_search(&entry.fingerprint).is_err();
-        (self.tables.iter()).map(move |table| (table.name.as_str(), table.encode(&lacks)))
+        let lacks_share =
+            |entry: &Entry, _: &Share, _| known.binary_search(&entry.counter.fingerprint).is_err();
+        let tables = self.tables.iter();
+        tables.map(move |table| {
+            (
+                table.name.as_str(),
+                table.encode(&lacks, &lacks_share, false),
+            )
+        })
     }
 
-    /// The fingerprints of all entries, as 8 bytes each. Another member can tell from them which
+    /// The fingerprints of all writes and counters, as 8 bytes each. Another member can tell from them which
     /// entries we lack.
     pub(super) fn fingerprints(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         for table in &self.tables {
             for entry in &table.entries {
-                bytes.extend_from_slice(&entry.fingerprint.to_be_bytes());
+                for fingerprint in [entry.fingerprint, entry.counter.fingerprint] {
+                    if fingerprint != 0 {
+                        bytes.extend_from_slice(&fingerprint.to_be_bytes());
+                    }
+                }
             }
         }
         bytes

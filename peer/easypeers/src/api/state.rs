@@ -42,7 +42,7 @@ impl Easypeers {
     /// # async fn run(peer: easypeers::Easypeers) -> Result<(), easypeers::AppError> {
     /// let scores = peer.state("scores")?;
     /// scores.loaded().await?;
-    /// scores.update("anna", |score: Option<u32>| score.unwrap_or(0) + 1)?;
+    /// scores.increment("anna", 1)?;
     /// let mut changes = scores.changes();
     /// while let Some(change) = changes.next().await {
     ///     println!("{:?} is {:?}", change.key, change.value);
@@ -154,6 +154,44 @@ impl SharedState {
             return self.set_default(key, json);
         }
         self.overwrite(key, &json)
+    }
+
+    /// Adds a whole number to a key, which starts at 0, and returns the total as this peer sees it.
+    ///
+    /// Every member's increments count exactly once, also if they were made offline or their author
+    /// has left. [`set`](Self::set) and [`delete`](Self::delete) discard the increments before them.
+    ///
+    /// ```no_run
+    /// # fn run(post: easypeers::SharedState) -> Result<(), easypeers::AppError> {
+    /// post.increment("likes", 1)?;
+    /// let likes: Option<i64> = post.get("likes")?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// The errors of [`set`](Self::set), and [`AppError::BadValue`] if the key's value is not a
+    /// whole number, or the total would exceed ±(2⁵³ − 1). Then nothing has changed.
+    pub fn increment(&self, key: &str, by: i64) -> Result<i64, AppError> {
+        self.check_key(key)?;
+        let states = self.peer.states();
+        let write = Write::new(key, states.time_of_write(), self.peer.address(), "");
+        let id = u64::from_le_bytes(states.random());
+        let mut replica = states.lock();
+        if replica.is_closed {
+            return Err(SendError::Closed.into());
+        }
+        let total = replica.increment(&self.name, write, (by, id));
+        drop(replica);
+        let total = total.map_err(|full| AppError::StateFull(full.0))?;
+        let total = total.ok_or_else(|| {
+            AppError::bad_value(format!(
+                "cannot increment \"{key}\", because its value and the sum must be whole numbers of at most 53 bits. Use update for other values"
+            ))
+        })?;
+        self.take_missed(key);
+        self.peer.announce();
+        Ok(total)
     }
 
     /// Sets a key to this JSON, whatever value it has.

@@ -20,6 +20,8 @@ pub(super) enum Verb {
     Get,
     /// The body is the value. Without one, the key is deleted.
     Write,
+    /// The body is the whole number to add. Returns the total.
+    Increment,
     /// An update has two steps. `Read` returns the key, its value, and the slots of the functions
     /// that have to run on it again. `Update` writes the result, which is its body unless nothing
     /// has changed. It returns the slot for the new function, or `null`.
@@ -63,6 +65,11 @@ pub(super) fn call(
             Some(Data::Text(text)) => state.overwrite(&key, &text).map(|()| true),
             _ => state.delete(&key).map(|()| true),
         })?,
+        Verb::Increment => {
+            let by = required(body)?.as_text().and_then(|text| text.parse().ok());
+            let by = by.ok_or_else(|| Failure::argument("the increment is not a whole number"))?;
+            unless_closed(state.increment(&key, by))?
+        }
         Verb::Read | Verb::Due => {
             let key = match verb {
                 Verb::Read => state.check_key(&key).map(|()| Some(key))?,

@@ -356,11 +356,13 @@ impl Keeper {
         self.log.as_ref().map(|log| &log.keys)
     }
 
-    /// The writes to a shared state that its log is not known to have.
-    pub(super) fn unsaved_writes(&self, tables: &Tables) -> Option<Vec<u8>> {
+    /// The writes to a shared state that its log is not known to have. Drafts of counters are marked
+    /// only during an outage, because a last attempt to save them may otherwise succeed unnoticed.
+    pub(super) fn unsaved_writes(&self, tables: &Tables, is_offline: bool) -> Option<Vec<u8>> {
         let state = self.state.as_ref()?;
         let tables = state.home_tables.as_ref().unwrap_or(tables);
-        Some(tables.lacking_in(&self.name, &state.stored))
+        let is_failing = is_offline || self.progress.trouble.is_some();
+        Some(tables.lacking_in(&self.name, &state.stored, is_failing))
     }
 
     /// The body of a request that erases the document, once the keeper has its keys.
@@ -483,9 +485,11 @@ impl Keeper {
             match (self.job.take()?, &mut self.state) {
                 (Job::Ask(question), Some(state)) => {
                     if matches!(question, Question::Unsaved { .. }) && !self.is_away {
-                        if !matches!(self.goal, Goal::Rescue(_)) {
+                        let has_read = !matches!(self.goal, Goal::Rescue(_));
+                        if has_read {
                             tables.prefer_drafts(&self.name, &state.stored);
                         }
+                        tables.confirm_shares(&self.name, now.wall_ms, has_read);
                         // Our updates are not saved until they have run on the stored value.
                         if !is_closed && tables.due_key(&self.name).is_some() {
                             self.saving.own = self.progress.saved.own;

@@ -59,7 +59,7 @@ impl KeptState {
                 taken
             }
             Question::Unsaved { .. } => {
-                self.sent = tables.lacking_in(name, &self.stored);
+                self.sent = tables.lacking_in(name, &self.stored, false);
                 self.sent.clone()
             }
             Question::Appended => {

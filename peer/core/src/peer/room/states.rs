@@ -98,7 +98,7 @@ impl Peer {
         ) {
             room.exchange.give_up();
         }
-        if is_ours && room.election.is_current() && documents.confirm_drafts() {
+        if is_ours && room.election.is_current() && documents.confirm_drafts(self.now.wall_ms) {
             self.out.push_back(Output::Documents);
         }
         let tables = documents.tables_of(room.generation);

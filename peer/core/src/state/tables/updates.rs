@@ -64,6 +64,8 @@ pub(super) struct Basis {
     time: u64,
     lineage: Lineage,
     fingerprint: u64,
+    /// The sum of the key's increments, which stay on top of the value that we write.
+    increments: i64,
     was_due: bool,
     /// The updates that run again.
     due: Vec<Update>,
@@ -92,7 +94,7 @@ impl Entry {
         let differs = self
             .shown
             .take()
-            .is_some_and(|shown| shown.value != self.now.value);
+            .is_some_and(|shown| shown.value != self.current().value);
         if differs {
             self.changed = version;
         }
@@ -101,6 +103,10 @@ impl Entry {
 }
 
 impl Table {
+    const fn has_drafts(&self, with_shares: bool) -> bool {
+        self.author.has_drafts || (with_shares && self.has_draft_shares)
+    }
+
     fn due_key(&self) -> Option<&str> {
         if self.author.last == 0 {
             return None;
@@ -125,12 +131,12 @@ impl Tables {
             .find_map(|table| Some((table.name.as_str(), table.due_key()?)))
     }
 
-    /// Whether any of our updates is a draft, or has to run again.
+    /// Whether any of our updates or increments is a draft, or has to run again.
     #[must_use]
     pub fn has_unsettled_updates(&self) -> bool {
         self.tables
             .iter()
-            .any(|table| table.author.has_drafts || table.due_key().is_some())
+            .any(|table| table.has_drafts(true) || table.due_key().is_some())
     }
 
     /// Begins to update a key. Returns its JSON, and the slots of the functions that have to run on
@@ -141,7 +147,8 @@ impl Tables {
         if let Some(table) = self.table(name)
             && let Some(entry) = table.get(key)
         {
-            value.clone_from(&entry.now.value);
+            value.clone_from(&entry.current().value);
+            basis.increments = entry.counter.sum();
             basis.time = entry.time;
             basis.lineage = entry.lineage.clone();
             basis.fingerprint = entry.fingerprint;
@@ -200,7 +207,14 @@ impl Tables {
                 last,
                 time: stamp,
             };
+            let total = write
+                .value
+                .parse::<i64>()
+                .ok()
+                .filter(|_| basis.increments != 0);
+            let base = total.map(|total| total.wrapping_sub(basis.increments).to_string());
             let write = Write {
+                value: base.as_deref().unwrap_or(write.value),
                 time: basis.time,
                 lineage: basis.lineage_with(ours, is_new, is_current),
                 ..write
@@ -326,9 +340,13 @@ impl Tables {
         }
     }
 
-    /// The names of the states in which we have drafts.
-    pub(crate) fn with_drafts(&self) -> Vec<String> {
-        let tables = self.tables.iter().filter(|table| table.author.has_drafts);
+    /// The names of the states in which we have drafts. Those of counters count only if this peer
+    /// `is_linked`, because they are not confirmed before.
+    pub(crate) fn with_drafts(&self, is_linked: bool) -> Vec<String> {
+        let tables = self
+            .tables
+            .iter()
+            .filter(|table| table.has_drafts(is_linked));
         tables.map(|table| table.name.clone()).collect()
     }
 

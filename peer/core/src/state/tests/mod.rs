@@ -1,5 +1,6 @@
 //! Hosts and states in a simulated room.
 
+mod counters;
 mod tables;
 mod updates;
 

@@ -21,7 +21,7 @@ type Json = Option<Arc<str>>;
 
 impl SharedState {
     /// Computes a key's new value from its present one, writes it and returns it. Use it for
-    /// counters, lists and defaults, and wherever else a value depends on the previous one.
+    /// lists and defaults, and wherever else a value depends on the previous one.
     ///
     /// `change` runs before this method returns. If another member's write turns out to have come
     /// first, it runs again on the new value, in a task of the peer. So each update counts exactly
@@ -33,7 +33,7 @@ impl SharedState {
     ///
     /// ```no_run
     /// # fn run(game: easypeers::SharedState, name: String) -> Result<(), easypeers::AppError> {
-    /// game.update("likes", |likes: Option<u32>| likes.unwrap_or(0) + 1)?;
+    /// game.update("record", |record: Option<u32>| record.unwrap_or(0).max(42))?;
     /// game.update("players", move |players: Option<Vec<String>>| {
     ///     [players.unwrap_or_default(), vec![name.clone()]].concat()
     /// })?;

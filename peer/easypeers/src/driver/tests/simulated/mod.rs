@@ -4,6 +4,7 @@
 mod attacks;
 mod closing;
 mod connecting;
+mod counters;
 mod missed;
 mod slow;
 mod stale;

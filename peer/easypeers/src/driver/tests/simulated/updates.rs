@@ -11,21 +11,21 @@ use super::{Member, ms, seconds, until};
 use crate::simulation::{Tracker, Udp};
 use crate::{AppError, Kept, SharedState};
 
-struct Player {
-    member: Member,
-    game: SharedState,
+pub(super) struct Player {
+    pub(super) member: Member,
+    pub(super) game: SharedState,
     kept: Option<Kept>,
 }
 
 impl Player {
-    async fn join(tracker: &Tracker, keeps: bool) -> Self {
+    pub(super) async fn join(tracker: &Tracker, keeps: bool) -> Self {
         let member = Member::join(tracker, Udp::Works).await;
         let game = member.peer.state("game").unwrap();
         let kept = keeps.then(|| game.keep().unwrap());
         Self { member, game, kept }
     }
 
-    fn append(&self, item: u32) {
+    pub(super) fn append(&self, item: u32) {
         let append = move |list: Option<Vec<u32>>| [list.unwrap_or_default(), vec![item]].concat();
         self.game.update("list", append).unwrap();
     }
@@ -34,18 +34,18 @@ impl Player {
         self.game.get("list").unwrap().unwrap_or_default()
     }
 
-    fn like(&self) {
+    pub(super) fn like(&self) {
         self.game
             .update("likes", |likes: Option<u32>| likes.unwrap_or(0) + 1)
             .unwrap();
     }
 
-    fn likes(&self) -> u32 {
+    pub(super) fn likes(&self) -> u32 {
         self.game.get("likes").unwrap().unwrap_or(0)
     }
 }
 
-async fn room(tracker: &Tracker, count: usize, keeps: bool) -> Vec<Player> {
+pub(super) async fn room(tracker: &Tracker, count: usize, keeps: bool) -> Vec<Player> {
     let mut players = Vec::new();
     for _ in 0..count {
         let player = Player::join(tracker, keeps).await;

@@ -105,10 +105,14 @@ fn a_direct_value_does_not_follow_a_newer_broadcast() {
     on_both_transports(None, async |room| {
         let people = room.fill::<12>().await;
         let (anna, others) = people.split_first().unwrap();
-        let (channel, old) = (anna.peer.channel_sender("cursor").unwrap(), "old".to_owned());
+        let (channel, old) = (
+            anna.peer.channel_sender("cursor").unwrap(),
+            "old".to_owned(),
+        );
         let direct = others.iter().map(|other| {
             let options = ChannelOptions::latest("pointer");
-            anna.process.run(channel.send_to_with(other.peer.address(), &old, options))
+            anna.process
+                .run(channel.send_to_with(other.peer.address(), &old, options))
         });
         let newer = async {
             sleep(ms(1)).await;
