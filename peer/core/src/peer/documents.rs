@@ -1,5 +1,5 @@
-//! The data that the application and the peer both access: the shared states, the room's clock, and the keepers that
-//! persist documents in a tracker's store.
+//! The data that the application and the peer both access: the shared states, the room's clock, and
+//! the keepers that persist documents in a tracker's store.
 //!
 //! A *document* is a shared state or other synchronised data, such as a Yjs document. The
 //! application reads and writes between the peer's *turns*, which are the runs of the peer's state
@@ -171,8 +171,9 @@ impl Documents {
         Ok(())
     }
 
-    /// Adds `by` to the key of `write`, whose `time` is the wall clock. `id` must be random. Returns
-    /// the new total, or `None` if the value or the total is not a whole number of at most 53 bits.
+    /// Adds `by` to the key of `write`, whose `time` is the wall clock. `id` must be random.
+    /// Returns the new total, or `None` if the value or the total is not a whole number of at most
+    /// 53 bits.
     ///
     /// # Errors
     /// [`Full`] if the write would exceed a limit. Nothing changes then, nor with `None`.
@@ -215,8 +216,8 @@ impl Documents {
         Ok(slot)
     }
 
-    /// Confirms the updates and increments that were made while their states were not current. Call it while the
-    /// states are up to date with the other members. Returns whether there were any.
+    /// Confirms the updates and increments that were made while their states were not current. Call
+    /// it while the states are up to date with the other members. Returns whether there were any.
     pub(super) fn confirm_drafts(&mut self, wall_ms: u64) -> bool {
         let mut has_confirmed = false;
         for name in self.tables.with_drafts(self.standing.is_linked) {

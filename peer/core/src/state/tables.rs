@@ -95,8 +95,9 @@ struct Entry {
 }
 
 impl Entry {
-    /// An entry that is not sent to anybody, and loses against every write. It holds the increments or our updates of
-    /// a key that was never written, or shows the application that a write was undone or belongs to another room.
+    /// An entry that is not sent to anybody, and loses against every write. It holds the increments
+    /// or our updates of a key that was never written, or shows the application that a write was
+    /// undone or belongs to another room.
     fn absent(key: &str, author: PeerId) -> Self {
         Self::new(Write::new(key, 0, author, ""), 0)
     }
@@ -591,8 +592,8 @@ impl Tables {
         })
     }
 
-    /// The fingerprints of all writes and counters, as 8 bytes each. Another member can tell from them which
-    /// entries we lack.
+    /// The fingerprints of all writes and counters, as 8 bytes each. Another member can tell from
+    /// them which entries we lack.
     pub(super) fn fingerprints(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         for table in &self.tables {

@@ -159,7 +159,8 @@ impl SharedState {
     /// Adds a whole number to a key, which starts at 0, and returns the total as this peer sees it.
     ///
     /// Every member's increments count exactly once, also if they were made offline or their author
-    /// has left. [`set`](Self::set) and [`delete`](Self::delete) discard the increments before them.
+    /// has left. [`set`](Self::set) and [`delete`](Self::delete) discard the increments before
+    /// them.
     ///
     /// ```no_run
     /// # fn run(post: easypeers::SharedState) -> Result<(), easypeers::AppError> {

@@ -356,8 +356,9 @@ impl Keeper {
         self.log.as_ref().map(|log| &log.keys)
     }
 
-    /// The writes to a shared state that its log is not known to have. Drafts of counters are marked
-    /// only during an outage, because a last attempt to save them may otherwise succeed unnoticed.
+    /// The writes to a shared state that its log is not known to have. Drafts of counters are
+    /// marked only during an outage, because a last attempt to save them may otherwise succeed
+    /// unnoticed.
     pub(super) fn unsaved_writes(&self, tables: &Tables, is_offline: bool) -> Option<Vec<u8>> {
         let state = self.state.as_ref()?;
         let tables = state.home_tables.as_ref().unwrap_or(tables);

@@ -9,8 +9,8 @@
 //! - `mishaps` injects the faults.
 //! - The scripted tests cover changes of the host (`host`, `takeover`, `blocking`, `options`),
 //!   partitions that heal (`healing`, `sparse`), members with old data (`stale`), large and
-//!   overloaded rooms (`crowds`), authentication (`passes`), the room's time (`time`) and the last messages before a close
-//!   (`leaving`).
+//!   overloaded rooms (`crowds`), authentication (`passes`), the room's time (`time`) and the last
+//!   messages before a close (`leaving`).
 
 mod blocking;
 mod crowds;
