@@ -92,5 +92,8 @@ async fn increments_and_updates_of_one_key_all_count() {
     assert!(players.iter().all(|player| player.likes() == 30));
     players[0].append(1);
     let refused = players[0].game.increment("list", 1);
-    assert!(matches!(refused, Err(AppError::BadValue { .. })), "{refused:?}");
+    assert!(
+        matches!(refused, Err(AppError::BadValue { .. })),
+        "{refused:?}"
+    );
 }
