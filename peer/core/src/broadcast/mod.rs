@@ -518,11 +518,17 @@ impl Broadcast {
     /// Notes that a member has vanished, so that its messages should not wait long for the
     /// pieces of an earlier one.
     pub(crate) fn on_author_gone(&mut self, author: PeerId) {
-        for blocker in self.inbox.blockers() {
-            if blocker.origin == author {
-                self.large.on_author_gone(&blocker.id);
-            }
-        }
+        let is_kept_for_others = |message: &Signed| {
+            (message
+                .log
+                .and_then(|id| self.logs.get(id)?.unwanted(message.sequence)))
+            .is_some()
+        };
+        let is_blocker =
+            |message: &Signed| self.inbox.blockers().any(|other| other.id == message.id);
+        self.large.on_author_gone(&|message| {
+            message.origin == author && (is_blocker(message) || is_kept_for_others(message))
+        });
     }
 
     /// Whether the application still waits for a message of this log, which ends with this number.

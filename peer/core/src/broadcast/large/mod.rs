@@ -333,11 +333,11 @@ impl LargeMessages {
         }
     }
 
-    /// Notes that the author of this message has vanished. The message is given up as soon as its
+    /// Notes that the author of the selected messages has vanished. Each is given up as soon as its
     /// download stalls, unless a neighbour has all of its pieces.
-    pub(super) fn on_author_gone(&mut self, id: &MessageId) {
-        if let Some(held) = self.held.incomplete.get_mut(id) {
-            held.is_orphan = true;
+    pub(super) fn on_author_gone(&mut self, is_meant: &dyn Fn(&Signed) -> bool) {
+        for held in self.held.incomplete.values_mut() {
+            held.is_orphan |= is_meant(&held.message);
         }
     }
 
@@ -663,6 +663,9 @@ impl LargeMessages {
         }
         for id in old {
             if let Some(held) = self.drop(&id).filter(|held| !held.is_complete()) {
+                let waiting =
+                    (held.readers.iter()).filter(|(_, reader)| !reader.waiting.is_empty());
+                out.extend(waiting.map(|(link, _)| send(*link, NoChunks { message: id })));
                 self.give_up(&held.message);
             }
         }

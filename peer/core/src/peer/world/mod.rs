@@ -326,6 +326,8 @@ impl World {
             peer.members
                 .advance(now.mono, &peer.mesh.member_neighbors());
             peer.release_early(now.mono, &Plain);
+            peer.advance_presence();
+            peer.advance_time();
             peer.step = Step::Directs;
         }
         self.settle(at);

@@ -389,12 +389,12 @@ fn a_photo_that_nobody_keeps_any_more_gives_lagged_within_seconds() {
         let [anna, ben] = room.fill().await;
         ben.go_away();
         sleep(seconds(20)).await;
-        anna.send("chat", &photo(1)).await;
+        anna.send("chat", &photo(15)).await;
         anna.say("after the photo").await;
         sleep(seconds(1)).await;
-        // A newcomer keeps the photo's manifest for members that are away, but not its pieces.
-        let _chloe = room.join(2).await;
-        sleep(seconds(3)).await;
+        // A newcomer gets the photo's manifest for members that are away, but not all its pieces.
+        let chloe = room.start(2, 0, |_| {}).await;
+        sleep_until(chloe.first_link().await + ms(700)).await;
         anna.process.kill();
         sleep(seconds(5)).await;
         bring_back(&ben).await;
