@@ -11,7 +11,7 @@ use crate::cluster::placed::PlacedOffers;
 use crate::cluster::signal::Signal;
 use crate::core::outbox::Outbox;
 use crate::net::proxy_header;
-use crate::settings::token::accounts::{Removal, User};
+use crate::settings::token::accounts::{MembersQuery, Removal, User};
 
 /// The receiving side of a TLS connection.
 #[derive(Debug)]
@@ -58,6 +58,12 @@ pub fn placed_offers(bytes: &[u8]) -> Option<Vec<u8>> {
 /// Returns its user, its room and its time in milliseconds.
 pub fn removal(text: &str) -> Option<(String, Option<InfoHash>, u64)> {
     Removal::parse(text).map(|removal| (removal.user, removal.room, removal.issued_ms))
+}
+
+/// Parses a backend's request for the users of a room, without checking its signature. Returns its
+/// room.
+pub fn members_query(text: &str) -> Option<InfoHash> {
+    MembersQuery::parse(text).map(|query| query.room)
 }
 
 /// Reads a user token without checking its signature. Returns its user, its room, its time in

@@ -93,10 +93,14 @@ pub(crate) async fn now() -> u64 {
 
 /// Posts a removal. A tracker that trusts loopback as a proxy sees it come from another host.
 pub(super) async fn post(at: SocketAddr, removal: &str) -> (u16, Value) {
+    post_to(at, "removals", removal).await
+}
+
+pub(super) async fn post_to(at: SocketAddr, route: &str, jwt: &str) -> (u16, Value) {
     let mut stream = TcpStream::connect(at).await.unwrap();
     let request = format!(
-        "POST /below/easypeers/removals HTTP/1.0\r\nX-Forwarded-For: 192.0.2.1\r\nContent-Length: {}\r\n\r\n{removal}",
-        removal.len()
+        "POST /below/easypeers/{route} HTTP/1.0\r\nX-Forwarded-For: 192.0.2.1\r\nContent-Length: {}\r\n\r\n{jwt}",
+        jwt.len()
     );
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut text = String::new();

@@ -9,7 +9,7 @@ use crate::cluster::redis::Redis;
 use crate::fallback::end::paired;
 
 /// A node that has read the removals.
-async fn node(backend: &Backend, url: &str) -> TestServer {
+pub(super) async fn node(backend: &Backend, url: &str) -> TestServer {
     let node = backend
         .tracker(|settings| settings.cluster_url = Some(url.into()))
         .await;

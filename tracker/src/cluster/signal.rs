@@ -7,19 +7,22 @@
 //!
 //! ```text
 //! frame   = version(1) kind(1) node(8) body
-//! publish = text                    kinds 16 (y-webrtc) and 17 (Trystero)
-//! recall  =                         18
-//! claim   = id(32) token(32)        19
-//! vote    = id(32) token(32)        20 (free) and 21 (taken)
-//! seek    = id(32)                  22
-//! here    = id(32)                  23
-//! message = id(32) text             24
-//! changed = infohash(20) prefix(8)  25
-//! removed =                         26
-//! gone    = infohash(20) peer(20)   27
-//! call    = number(8) infohash(20)* 28
-//! reply   = number(8) infohash(20)* 29
-//! evicted =                         30
+//! publish = text                        kinds 16 (y-webrtc) and 17 (Trystero)
+//! recall  =                             18
+//! claim   = id(32) token(32)            19
+//! vote    = id(32) token(32)            20 (free) and 21 (taken)
+//! seek    = id(32)                      22
+//! here    = id(32)                      23
+//! message = id(32) text                 24
+//! changed = infohash(20) prefix(8)      25
+//! removed =                             26
+//! gone    = infohash(20) peer(20)       27
+//! call    = number(8) infohash(20)*     28
+//! reply   = number(8) infohash(20)*     29
+//! evicted =                             30
+//! who     = number(8) infohash(20)      31
+//! users   = number(8) text              32
+//! goodbye = infohash(20) peer(20) text  33
 //! ```
 //!
 //! The *bus* is the publish-subscribe service of the engine.
@@ -70,15 +73,24 @@ pub(crate) enum Signal<'a> {
     RollReply([u8; 8], &'a [u8]),
     /// Redis has evicted a swarm's counts, so every node must write all its counts again.
     Evicted,
+    /// A backend has asked the sender for the users of this room. The first field is the number of
+    /// this request.
+    WhoIsIn([u8; 8], InfoHash),
+    /// The reply to the `WhoIsIn` with this number. It is a JSON array of pairs, each with a user's
+    /// id and the time of that user's latest token in milliseconds.
+    Users([u8; 8], &'a str),
+    /// This peer, of the user with this id, has left the room with a goodbye.
+    Goodbye(InfoHash, PeerId, &'a str),
 }
 
 impl<'a> Signal<'a> {
     /// Whether a frame has the header of a signal. Its body may still be malformed.
     pub(crate) fn is_one(bytes: &[u8]) -> bool {
-        matches!(bytes, [VERSION, 16..=30, ..]) && bytes.len() <= MAX_FRAME
+        matches!(bytes, [VERSION, 16..=33, ..]) && bytes.len() <= MAX_FRAME
     }
 
     pub(crate) fn encode(&self, node: NodeId) -> Result<Vec<u8>, FrameError> {
+        let seat;
         let (kind, first, second): (u8, &[u8], &[u8]) = match self {
             Self::Publish(Dialect::YWebrtc, text) => (16, &[], text.as_bytes()),
             Self::Publish(Dialect::Trystero, text) => (17, &[], text.as_bytes()),
@@ -94,6 +106,12 @@ impl<'a> Signal<'a> {
             Self::RollCall(number, swarms) => (28, number, swarms),
             Self::RollReply(number, swarms) => (29, number, swarms),
             Self::Evicted => (30, &[], &[]),
+            Self::WhoIsIn(number, room) => (31, number, room.as_bytes()),
+            Self::Users(number, users) => (32, number, users.as_bytes()),
+            Self::Goodbye(room, peer, user) => {
+                seat = [*room.as_bytes(), *peer.as_bytes()];
+                (33, seat.as_flattened(), user.as_bytes())
+            }
         };
         let bytes = [&[VERSION, kind], &node.to_bytes()[..], first, second].concat();
         match bytes.len() {
@@ -145,6 +163,19 @@ impl<'a> Signal<'a> {
                 (number, swarms) => Self::RollReply(*number, swarms),
             },
             30 if body.is_empty() => Self::Evicted,
+            31 => {
+                let (number, room) = body.split_first_chunk()?;
+                Self::WhoIsIn(*number, InfoHash::new(room.try_into().ok()?))
+            }
+            32 => {
+                let (number, users) = body.split_first_chunk()?;
+                Self::Users(*number, text(users)?)
+            }
+            33 => {
+                let (room, rest) = body.split_first_chunk()?;
+                let (peer, user) = rest.split_first_chunk()?;
+                Self::Goodbye(InfoHash::new(*room), PeerId::new(*peer), text(user)?)
+            }
             _ => return None,
         };
         Some((NodeId::from_bytes(node)?, signal))
@@ -181,6 +212,17 @@ mod tests {
                 &"aa".repeat(28),
             ),
             (Signal::Evicted, 30, ""),
+            (
+                Signal::WhoIsIn([0xaa; 8], [0xaa; 20].into()),
+                31,
+                &"aa".repeat(28),
+            ),
+            (Signal::Users([0xaa; 8], "[]"), 32, "aaaaaaaaaaaaaaaa5b5d"),
+            (
+                Signal::Goodbye([0xaa; 20].into(), [0xbb; 20].into(), "7"),
+                33,
+                &format!("{}{}37", &a[..40], &b[..40]),
+            ),
             (Signal::Claim { id, token }, 19, &format!("{a}{b}")),
             (vote(true), 20, &format!("{a}{b}")),
             (vote(false), 21, &format!("{a}{b}")),
@@ -210,7 +252,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_decoded_has_one_encoding(kind in 15..32_u8, rest in vec(0..130_u8, 0..80)) {
+        fn what_is_decoded_has_one_encoding(kind in 15..35_u8, rest in vec(0..130_u8, 0..80)) {
             let bytes = [&[VERSION, kind], &rest[..]].concat();
             if let Ok((node, signal)) = Signal::decode(&bytes) {
                 prop_assert_eq!(signal.encode(node), Ok(bytes.clone()));

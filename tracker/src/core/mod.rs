@@ -49,6 +49,7 @@ pub(crate) mod pace;
 pub(crate) mod reach;
 pub(crate) mod removals;
 pub(crate) mod role;
+pub(crate) mod roster;
 pub(crate) mod site;
 pub(crate) mod solicited;
 #[cfg(test)]

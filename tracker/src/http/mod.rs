@@ -6,6 +6,7 @@
 
 mod admin;
 mod assets;
+mod backend;
 mod charts;
 mod client_address;
 mod counts;
@@ -14,6 +15,7 @@ mod diagnosis;
 pub(crate) mod healthcheck;
 mod ice;
 mod link;
+mod members;
 mod metered;
 mod network_host;
 mod peerjs;

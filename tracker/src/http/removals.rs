@@ -4,21 +4,17 @@
 //! only authentication, and the status is 200 only once the removal is in force.
 
 use axum::Json;
-use axum::body::{Body, to_bytes};
+use axum::body::Body;
 use axum::http::{Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use serde_json::json;
-use tokio::time::timeout;
 
-use super::visitor::refusing;
-use crate::clock::unix_ms;
+use super::backend;
 use crate::cluster::signal::Signal;
 use crate::core::removals::Fit;
 use crate::session::state::TrackerState;
-use crate::settings::token::MAX_CLOCK_SKEW_MS;
-use crate::settings::token::accounts::{MAX_REMOVAL_BYTES, Removal};
+use crate::settings::token::accounts::Removal;
 use crate::telemetry::metrics::{Label as _, RemovalAnswer};
-use crate::telemetry::refusals::Refusal;
 
 type Refused = (RemovalAnswer, StatusCode, &'static str);
 
@@ -35,11 +31,7 @@ pub(super) async fn answer(state: &TrackerState, body: Body) -> Response {
         }
         Err((answer, status, message)) => {
             state.metrics.removal_requests.inc(answer);
-            let body = Json(json!({"code": answer.label(), "message": message}));
-            refusing(
-                (status, body).into_response(),
-                Refusal::new(answer.label(), message),
-            )
+            backend::refuse(status, answer.label(), message)
         }
     }
 }
@@ -47,13 +39,15 @@ pub(super) async fn answer(state: &TrackerState, body: Body) -> Response {
 /// Verifies the removal and puts it in force. In a cluster, it is first stored in the shared log in
 /// Redis, and the other nodes are told to read that log.
 async fn serve(state: &TrackerState, body: Body) -> Result<RemovalAnswer, Refused> {
-    let removal = read(state, body).await.ok_or((
+    let jwt = backend::read(state, body).await.unwrap_or_default();
+    let removal = Removal::parse(&jwt).ok_or((
         RemovalAnswer::Bad,
         StatusCode::BAD_REQUEST,
         "the body must be an EdDSA JWT of at most 1400 bytes, with the aud easypeers-removal, an iat, \
          the user's id as a string in sub, and optionally an infohash of 40 hex digits",
     ))?;
-    verify(state, &removal).map_err(|text| (RemovalAnswer::Bad, StatusCode::UNAUTHORIZED, text))?;
+    backend::verify(state, &jwt, removal.issued_ms)
+        .map_err(|text| (RemovalAnswer::Bad, StatusCode::UNAUTHORIZED, text))?;
     let fit = match state.node() {
         Some(_) => state.removal_log.post(&removal, &state.removals).await,
         None => Ok(state.removals.post(removal)),
@@ -81,37 +75,5 @@ async fn serve(state: &TrackerState, body: Body) -> Result<RemovalAnswer, Refuse
                 text,
             ))
         }
-    }
-}
-
-async fn read(state: &TrackerState, body: Body) -> Option<Removal> {
-    // A removal from a file or a shell may end with a line break.
-    let bytes = to_bytes(body, MAX_REMOVAL_BYTES + 2);
-    let bytes = timeout(state.settings.header_timeout, bytes)
-        .await
-        .ok()?
-        .ok()?;
-    Removal::parse(str::from_utf8(&bytes).ok()?.trim())
-}
-
-/// Checks that the removal is recent, and is signed with a key of `--token-key`.
-fn verify(state: &TrackerState, removal: &Removal) -> Result<(), &'static str> {
-    let access = state.access();
-    if !access.has_issuer() {
-        Err(
-            "this tracker has no Ed25519 token key; start it with the backend's public key in --token-key",
-        )
-    } else if removal.issued_ms.abs_diff(unix_ms()) > MAX_CLOCK_SKEW_MS {
-        Err(
-            "the removal's iat is more than a minute off; sign it just before you send it, and check \
-             the clocks of the backend and the tracker",
-        )
-    } else if !access.is_from_issuer(&removal.text) {
-        Err(
-            "the removal's signature does not match the tracker's key; add the backend's public key \
-             to the file of --token-key",
-        )
-    } else {
-        Ok(())
     }
 }

@@ -21,7 +21,7 @@ use super::ice::ice_json;
 use super::ready::{healthz, readyz};
 use super::scrape::scrape;
 use super::site::{self, StaticSite};
-use super::{network_host, peerjs, removals, store, trust};
+use super::{members, network_host, peerjs, removals, store, trust};
 use crate::core::swarms::Totals;
 use crate::net::tls::Tls;
 use crate::session::state::TrackerState;
@@ -323,7 +323,7 @@ async fn metrics(
 
 /// Handles requests that match no fixed route, including those for the files of `--site`.
 ///
-/// PeerJS puts its key into the path, and the paths of the store and of removals may have any
+/// PeerJS puts its key into the path, and the paths of the store and of the backend may have any
 /// prefix. So these cannot have routes of their own.
 async fn fallback(
     site: Option<Arc<StaticSite>>,
@@ -336,6 +336,9 @@ async fn fallback(
     }
     if removals::is_wanted(&request) {
         return removals::answer(&state, request.into_body()).await;
+    }
+    if members::is_wanted(&request) {
+        return members::answer(&state, request.into_body()).await;
     }
     let (path, headers) = (request.uri().path(), request.headers());
     let is_ours = path

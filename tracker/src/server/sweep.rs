@@ -13,6 +13,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::{Clock, cpu_time, unix_ms, unix_s};
+use crate::cluster::state::lock;
 use crate::session::state::TrackerState;
 use crate::settings::Settings;
 use crate::telemetry::metrics::{ClosedBy, SwarmSizes};
@@ -83,6 +84,7 @@ async fn run(state: Arc<TrackerState>, mut jumps: Jumps, stop: CancellationToken
             }
             state.usage.tidy(now_ms);
             state.removals.table().expire(unix_ms());
+            lock(&state.members.roster).expire(now_ms);
             state.measure_announces();
         }
         state.measure_cpu(state.clock.elapsed(), cpu_time());

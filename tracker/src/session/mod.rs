@@ -13,6 +13,7 @@ pub(crate) mod connection;
 pub(crate) mod distinct_peers;
 pub(crate) mod driver;
 mod followers;
+mod members;
 mod outgoing;
 pub(crate) mod protocols;
 mod refusals;

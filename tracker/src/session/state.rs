@@ -41,6 +41,7 @@ use crate::relay::Relay;
 use crate::session::connection::Connection;
 use crate::session::distinct_peers::DistinctPeers;
 use crate::session::followers::Followers;
+use crate::session::members::Members;
 use crate::session::removal_log::RemovalLog;
 use crate::session::removals::Removals;
 use crate::settings::access::{Access, Verdict};
@@ -95,6 +96,8 @@ pub(crate) struct TrackerState {
     pub(crate) removals: Removals,
     /// Synchronises `removals` with the other nodes. It is unused without a cluster.
     pub(crate) removal_log: RemovalLog,
+    /// The users in each room, for the application's backend.
+    pub(crate) members: Members,
     /// Who uses the tracker, for the admin page.
     pub(crate) usage: usage::Usage,
     pub(super) refusals: Mutex<Refusals>,
@@ -137,6 +140,7 @@ impl TrackerState {
             usage: usage::Usage::new(settings.admin_listen.is_some()),
             removals: Removals::new(&settings, Arc::clone(&metrics), clock),
             removal_log: RemovalLog::default(),
+            members: Members::default(),
             refusals: Mutex::default(),
             distinct_peers: Arc::default(),
             settings,

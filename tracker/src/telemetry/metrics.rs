@@ -39,6 +39,9 @@ labels! {
         Accepted = "accepted", Repeated = "repeated", Bad = "bad_removal",
         TooMany = "too_many_removals", Unavailable = "unavailable",
     }
+    /// The result of a backend's request for the users of a room. In a refusal, the label is also
+    /// the error code.
+    MembersAnswer { Listed = "listed", Refused = "tracker_refused", Unavailable = "unavailable" }
     /// Why a user's access token was refused although its signature is valid. `Stale` means that
     /// the token is too old for this node to tell whether its user was removed.
     UserRefused { Removed = "removed", Stale = "stale" }
@@ -211,6 +214,8 @@ pub(crate) struct Metrics {
     pub(crate) removals: IntGauge,
     pub(crate) removals_unknown: IntGauge,
     pub(crate) removal_requests: Counters<RemovalAnswer>,
+    pub(crate) members_requests: Counters<MembersAnswer>,
+    pub(crate) absent_users_dropped: IntCounter,
     pub(crate) user_tokens_refused: Counters<UserRefused>,
     log_lines_lost: IntCounter,
 }
@@ -415,6 +420,15 @@ impl Metrics {
                 "removal_requests_total",
                 "result",
                 "Removals of users that were posted to this node.",
+            ),
+            members_requests: b.counters(
+                "members_requests_total",
+                "result",
+                "Requests of a backend for the users of a room.",
+            ),
+            absent_users_dropped: b.counter(
+                "absent_users_dropped_total",
+                "Peers that lost their connection and no longer count as members, because too many are away.",
             ),
             user_tokens_refused: b.counters(
                 "user_tokens_refused_total",

@@ -73,6 +73,10 @@ const SMALL_VIEW_PEERS: u32 = 4;
 /// the entry although the flusher runs only once a second and the engine may be slow.
 const MIN_ENTRY_TTL_MS: u64 = 60_000;
 
+/// How long all nodes need to register again after an outage of the engine. It exceeds their
+/// longest pause between two attempts to connect.
+const REGISTRATION_MS: u64 = 6_000;
+
 /// The most expired entries of other nodes that may wait to be removed from the directory.
 pub(crate) const MAX_EXPIRED_ENTRIES: usize = 10_000;
 
@@ -99,6 +103,8 @@ pub(crate) struct Node {
     pub(crate) away_since_ms: AtomicU64,
     /// The time of the last call of [`doubt_counts`](Self::doubt_counts).
     pub(crate) doubted_ms: AtomicU64,
+    /// Until this time, the list of nodes may lack some that have yet to register again.
+    incomplete_until_ms: AtomicU64,
     losses: Mutex<LossWatch>,
     roll_calls: Mutex<RollCalls>,
     clock: Clock,
@@ -165,6 +171,7 @@ impl Node {
             is_avoided: AtomicBool::new(false),
             away_since_ms: AtomicU64::new(0),
             doubted_ms: AtomicU64::new(0),
+            incomplete_until_ms: AtomicU64::new(0),
             losses: Mutex::default(),
             roll_calls: Mutex::default(),
             clock,
@@ -207,6 +214,17 @@ impl Node {
     pub(crate) fn doubt_counts(&self) {
         self.doubted_ms
             .store(self.clock.now_ms(), Ordering::Relaxed);
+    }
+
+    /// Records that the engine has just come back, or has lost its list of nodes.
+    pub(crate) fn doubt_nodes(&self) {
+        let until_ms = self.clock.now_ms() + REGISTRATION_MS;
+        self.incomplete_until_ms.store(until_ms, Ordering::Relaxed);
+    }
+
+    /// Whether this node knows and reaches every node that can reach the engine.
+    pub(crate) fn knows_all_nodes(&self) -> bool {
+        self.is_up() && self.clock.now_ms() >= self.incomplete_until_ms.load(Ordering::Relaxed)
     }
 
     /// Holds a response back until its swarm has been read. Returns `false` if too many are

@@ -139,6 +139,7 @@ impl Heartbeats {
             tracing::warn!(
                 "the cluster's engine has forgotten this node; writing everything again"
             );
+            node.doubt_nodes();
             node.write_all_again(&self.state.swarms);
             // If the engine has recently evicted keys to free memory, assume that our status was
             // one of them. Other nodes' entries may then be missing too.

@@ -160,6 +160,9 @@ async fn serve(
         node.metrics.errors.inc(Operation::Heartbeat);
         return Some(error);
     }
+    if node.away_since_ms.load(Ordering::Relaxed) > 0 {
+        node.doubt_nodes();
+    }
     // Once `up` is set, changed swarms are marked for writing. All swarms must be written once,
     // because the engine may have lost its data, and has missed the changes during the outage.
     node.up.store(true, Ordering::Relaxed);

@@ -44,6 +44,11 @@ pub(super) fn handle(
         Signal::RollReply(number, swarms) => node.on_roll_reply(number, swarms),
         Signal::Evicted => node.on_evicted_entry(),
         Signal::Removed => state.removal_log.grown.notify_one(),
+        Signal::WhoIsIn(number, room) => state.members.on_question(node, from, number, room),
+        Signal::Users(number, users) => is_valid = state.members.on_reply(from, number, users),
+        Signal::Goodbye(room, peer, user) => {
+            lock(&state.members.roster).on_goodbye_elsewhere(room, user, peer);
+        }
         Signal::Claim { id, token } => exchange::on_claim(state, node, from, id, token),
         Signal::Vote { id, token, is_free } => exchange::on_vote(state, id, token, is_free),
         Signal::Seek(id) => exchange::on_seek(state, node, from, id),

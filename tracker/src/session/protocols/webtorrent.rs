@@ -127,6 +127,7 @@ impl Handler for Session {
         connection.count_peers(peers.len(), 0);
         for (info_hash, peer_id) in peers {
             let left = self.state.leave(&info_hash, &peer_id, connection);
+            self.state.reserve_seat(connection, peer_id);
             // `hears_of_gone` is still set only if the client has asked for such reports, and its
             // connection has ended abruptly.
             if left.is_ok_and(|left| left.role.is_some()) && connection.hears_of_gone() {
@@ -183,6 +184,10 @@ impl Session {
         match self.state.leave(&info_hash, &peer_id, connection) {
             Ok(left) => {
                 let (mut complete, mut incomplete) = (left.complete, left.incomplete);
+                // A peer that reconnects sends `stopped` before its first announce, and stays.
+                if self.client.has_peer(info_hash, peer_id) {
+                    self.state.give_up_seat(connection, peer_id);
+                }
                 self.forget(connection, info_hash, peer_id);
                 if let Some(node) = self.state.node() {
                     let key = connection.key(info_hash);
@@ -234,6 +239,7 @@ impl Session {
         });
         // Remove from the end, so that few elements of the client's list have to be shifted.
         for (info_hash, peer_id) in peers.into_iter().rev() {
+            self.state.reserve_seat(connection, peer_id);
             self.forget(connection, info_hash, peer_id);
             if self.client.ids_in(&info_hash) == 0 {
                 self.state.followers.remove(&info_hash, connection);

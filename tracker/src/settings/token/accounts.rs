@@ -1,5 +1,6 @@
-//! Parses the two kinds of JWT with which an application's backend controls access. A *user token*
-//! lets one user into one room. A *removal* revokes the tokens that a user already has.
+//! Parses the JWTs with which an application's backend controls access. A *user token*
+//! lets one user into one room. A *removal* revokes the tokens that a user already has. A
+//! *members query* asks who is in a room.
 //!
 //! Nothing here checks a signature or reads a clock. Times are milliseconds since 1970.
 //! docs/spec/protocol.md has the formats.
@@ -90,17 +91,42 @@ impl Removal {
             issued_ms: milliseconds(claims.iat),
             text: text.to_owned(),
         };
-        // The audience may be a list (RFC 7519, section 4.1.3).
-        let audiences = claims
-            .aud
-            .as_array()
-            .map_or_else(|| std::slice::from_ref(&claims.aud), Vec::as_slice);
-        (audiences
-            .iter()
-            .any(|audience| audience == "easypeers-removal")
-            && !removal.user.is_empty())
-        .then_some(removal)
+        (has_audience(&claims.aud, "easypeers-removal") && !removal.user.is_empty())
+            .then_some(removal)
     }
+}
+
+/// A request for the ids of the users in one room.
+#[derive(Debug)]
+pub(crate) struct MembersQuery {
+    pub(crate) room: InfoHash,
+    pub(crate) issued_ms: u64,
+}
+
+impl MembersQuery {
+    /// Returns `None` unless the JWT names Ed25519, and has the audience `easypeers-members` and an
+    /// infohash.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Claims {
+            aud: serde_json::Value,
+            iat: f64,
+            infohash: String,
+        }
+        let claims: Claims = claims(text)?;
+        has_audience(&claims.aud, "easypeers-members").then_some(Self {
+            room: claims.infohash.parse().ok()?,
+            issued_ms: milliseconds(claims.iat),
+        })
+    }
+}
+
+/// Whether the claim `aud` names this audience. It may be a list (RFC 7519, section 4.1.3).
+fn has_audience(aud: &serde_json::Value, wanted: &str) -> bool {
+    let audiences = aud
+        .as_array()
+        .map_or_else(|| std::slice::from_ref(aud), Vec::as_slice);
+    audiences.iter().any(|audience| audience == wanted)
 }
 
 /// The algorithm that the header of a JWT names.

@@ -334,6 +334,7 @@ impl Session {
                 if joined {
                     connection.count_peers(before, after);
                 }
+                self.state.take_seat(connection, peer_id);
                 if extensions.gone {
                     connection.set_hears_of_gone(true);
                     connection.mark_as_easypeers();
