@@ -1,11 +1,11 @@
-// Limits how many calls of `issuer.remove()` are in flight, so that removing many users at once
-// stays below the tracker's limit of connections for one IP address.
+// Limits how many requests of an issuer are in flight, so that removing or admitting many users at
+// once stays below the tracker's limit of connections for one IP address.
 //
 // Calls share only plain data, and no promises. Cloudflare Workers cancels a request that waits for
 // a promise of another request, and never runs the rest of a cancelled request. So each call polls
 // for a free slot with its own timer, and a slot that is never released expires.
 
-const MAX_REMOVALS_IN_FLIGHT = 8
+const MAX_IN_FLIGHT = 8
 
 /** The longest interval at which a waiting call checks for a free slot. */
 const MAX_POLL_INTERVAL_MS = 1000
@@ -23,10 +23,10 @@ export class InFlightLimit {
 
   #isFull () {
     for (const slot of this.#slots) if (Date.now() - slot.since > this.#slotLifetimeMs) this.#slots.delete(slot)
-    return this.#slots.size >= MAX_REMOVALS_IN_FLIGHT
+    return this.#slots.size >= MAX_IN_FLIGHT
   }
 
-  /** Waits for a free slot, and runs `work` in it. @param {() => Promise<void>} work */
+  /** Waits for a free slot, and runs `work` in it. @template T @param {() => Promise<T>} work */
   async run (work) {
     const earlierTimeout = this.#lastTimeout
     while (this.#isFull()) {
@@ -41,7 +41,7 @@ export class InFlightLimit {
     const slot = { since: Date.now() }
     this.#slots.add(slot)
     try {
-      await work()
+      return await work()
     } catch (/** @type {any} */ error) {
       if (error.code === 'timeout') this.#lastTimeout = error
       throw error

@@ -3,7 +3,7 @@ import type { User } from './easypeers.js'
 export interface IssuerOptions {
   /** The backend's Ed25519 key as PEM, from `tracker keygen`. Its line breaks may be written as `\n`. */
   privateKey: string | Uint8Array
-  /** The URL of the tracker, as peers have it in `trackers`. Only `remove` connects to it. */
+  /** The URL of the tracker, as peers have it in `trackers`. Only `remove` and `members` connect to it. */
   tracker: string
   /** Up to seven more public keys as PEM, whose passes and removals members also accept. Use it while you rotate the private key. */
   publicKeys?: readonly (string | Uint8Array)[]
@@ -29,6 +29,11 @@ export interface RemoveOptions {
   userId: string
   /** The name of the room. Without it, the user is removed from every room, and all logged-in clients can see the id. `undefined` is refused. */
   topic?: string
+}
+
+export interface MembersOptions {
+  /** The name of the room. */
+  topic: string
 }
 
 /** Admits your users to rooms, and removes them. It belongs in your backend, and needs only WebCrypto and `fetch`. */
@@ -77,4 +82,16 @@ export class Issuer {
    * ```
    */
   remove (options: RemoveOptions): Promise<void>
+
+  /**
+   * Asks the tracker who is in a room, so that you can lock the room or limit its size. A user whose peer has lost its connection without
+   * leaving, as a sleeping phone does, counts for another hour. A removed user does not count.
+   * @returns The `id` of each user, once, however many tabs the user has.
+   * @throws `unreachable`, `timeout`, `unavailable`, `tracker_refused` or `invalid_argument`.
+   * @example
+   * ```js
+   * const ids = await issuer.members({ topic: 'team 42' })
+   * ```
+   */
+  members (options: MembersOptions): Promise<string[]>
 }

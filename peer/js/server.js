@@ -1,6 +1,6 @@
 // `easypeers/server`: authentication for an application's backend. The backend signs a *pass* for
 // each user who may enter a room, and posts a *removal* to the tracker to revoke a user's earlier
-// passes. docs/passes.md has the formats.
+// passes. It can also ask the tracker who is in a room. docs/passes.md has the formats.
 //
 // The class `Issuer` makes both. A removal is a JWT, and a pass holds two JWTs and the room's key.
 //
@@ -16,8 +16,8 @@ const MAX_TTL_SECONDS = 3600
 const MAX_USER_BYTES = 512
 const MAX_PUBLIC_KEYS = 8
 
-/** How long the tracker may take to accept a removal. */
-const REMOVAL_TIMEOUT_MS = 10_000
+/** How long the tracker may take to answer. */
+const TIMEOUT_MS = 10_000
 /** The tracker refuses a removal whose time differs from its own clock by more than this. */
 const MAX_CLOCK_SKEW_MS = 60_000
 const REFUSAL_CODES = ['bad_removal', 'too_many_removals', 'unavailable']
@@ -92,15 +92,15 @@ function suggestsRoom (name) {
 }
 
 /**
- * Resolves the URL for removals relative to the tracker's URL, as peers do for its document store.
+ * Resolves the URL of the backend's routes relative to the tracker's URL, as peers do for its document store.
  * That also drops a token in the query.
  * @param {unknown} tracker
  */
-function removalsUrl (tracker) {
+function routesUrl (tracker) {
   checkText('tracker', tracker)
   const base = tracker.trim().replace(/^ws/i, 'http')
   try {
-    if (/^https?:\/\/[^/@]+(\/|$)/i.test(base)) return new URL('easypeers/removals', base).href
+    if (/^https?:\/\/[^/@]+(\/|$)/i.test(base)) return new URL('easypeers/', base).href
   } catch {
     // The parser's own error would quote the URL.
   }
@@ -108,14 +108,17 @@ function removalsUrl (tracker) {
 }
 
 /**
- * Posts a removal to the tracker, or to a network from `easypeers/testing`. Throws if no response
+ * Posts a JWT to the tracker, or to a network from `easypeers/testing`. Throws if no response
  * comes. `answer` is the response's JSON, if it has any.
- * @param {string} url @param {string} body @returns {Promise<{ status: number, answer?: any }>}
+ * @param {string} url @param {string} body
+ * @param {string} outcome what a failure means for the caller
+ * @param {string} method the method of `Issuer` to call again
+ * @returns {Promise<{ status: number, answer?: any }>}
  */
-async function post (url, body) {
-  const inMemory = shared[Symbol.for('easypeers test removals')]?.(url, body)
+async function post (url, body, outcome, method) {
+  const inMemory = shared[Symbol.for('easypeers test backend')]?.(url, body)
   if (inMemory) return inMemory
-  const signal = AbortSignal.timeout(REMOVAL_TIMEOUT_MS)
+  const signal = AbortSignal.timeout(TIMEOUT_MS)
   let status, text
   try {
     // Most redirects would turn the request into a GET.
@@ -123,8 +126,8 @@ async function post (url, body) {
     status = response.status
     text = await response.text()
   } catch (cause) {
-    const [code, fault] = signal.aborted ? ['timeout', `did not answer within ${REMOVAL_TIMEOUT_MS / 1000} s`] : ['unreachable', 'cannot be reached']
-    throw failure(code, `${url} ${fault}, so the user may still have access. Check that the tracker runs there, and call remove again.`, { cause })
+    const [code, fault] = signal.aborted ? ['timeout', `did not answer within ${TIMEOUT_MS / 1000} s`] : ['unreachable', 'cannot be reached']
+    throw failure(code, `${url} ${fault}, so ${outcome}. Check that the tracker runs there, and call ${method} again.`, { cause })
   }
   try {
     return { status, answer: JSON.parse(text) }
@@ -133,6 +136,9 @@ async function post (url, body) {
   }
 }
 
+/** @param {number} status */
+const isTemporary = status => status === 408 || status === 429 || status >= 500
+
 /**
  * Returns the error for a response that does not confirm a removal.
  * @param {string} url @param {number} status @param {any} answer
@@ -140,8 +146,21 @@ async function post (url, body) {
 function notRemoved (url, status, answer) {
   if (REFUSAL_CODES.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`)
   const fault = `${url} answered with status ${status} and did not confirm the removal`
-  if (status === 408 || status === 429 || status >= 500) return failure('unavailable', `${fault}. Check the tracker and its proxy, and call remove again.`)
+  if (isTemporary(status)) return failure('unavailable', `${fault}. Check the tracker and its proxy, and call remove again.`)
   return failure('no_removals', `${fault}. Check the option "tracker", and let a proxy forward that path.`)
+}
+
+/**
+ * Returns the error for a response that has no list of members.
+ * @param {string} url @param {number} status @param {any} answer
+ */
+function notListed (url, status, answer) {
+  const code = isTemporary(status) ? 'unavailable' : 'tracker_refused'
+  if (answer?.code === code) return failure(code, `the tracker did not list the members: ${String(answer.message).slice(0, 400)}`)
+  const cure = isTemporary(status)
+    ? 'Check the tracker and its proxy, and call members again.'
+    : 'Check the option "tracker" and that the tracker has release 0.2 or later, and let a proxy forward that path.'
+  return failure(code, `${url} answered with status ${status} and no list of members. ${cure}`)
 }
 
 /** Signs passes and removals with the backend's Ed25519 key. server.d.ts documents its options. */
@@ -150,11 +169,13 @@ export class Issuer {
   #seed
   /** Further public keys that members accept, as during a rotation of the private key. */
   #publicKeys
-  /** The tracker's URL for removals. */
+  /** The URL of the tracker's routes for backends, which ends with a slash. */
   #url
   /** @type {Awaited<ReturnType<typeof keyPair>> | undefined} */
   #keyPair
-  #limit = new InFlightLimit(1.5 * REMOVAL_TIMEOUT_MS)
+  // Each kind of request has its own limit, so that a crowd of newcomers cannot hold up a removal.
+  #removals = new InFlightLimit(1.5 * TIMEOUT_MS)
+  #queries = new InFlightLimit(1.5 * TIMEOUT_MS)
 
   /** @param {import('easypeers/server').IssuerOptions} options */
   constructor (options) {
@@ -165,7 +186,7 @@ export class Issuer {
     if (!Array.isArray(publicKeys)) throw wrongType('publicKeys', 'an array of PEM texts', publicKeys)
     this.#publicKeys = new Set(publicKeys.flatMap((pem, at) => readPem(`publicKeys[${at}]`, pem, 'PUBLIC')))
     if (this.#publicKeys.size >= MAX_PUBLIC_KEYS) throw invalid(`publicKeys may have at most ${MAX_PUBLIC_KEYS - 1} keys. Drop those that no longer sign.`, RangeError)
-    this.#url = removalsUrl(tracker)
+    this.#url = routesUrl(tracker)
   }
 
   /** Resolves to a random edit key for a new room. */
@@ -225,10 +246,7 @@ export class Issuer {
       throw invalid(`remove has no option "${misnamed}", so nobody was removed. Name the room in "topic", or pass only userId to remove the user from every room.`)
     }
 
-    // Skip the limit on concurrent removals on a network from `easypeers/testing`. It has no
-    // connections to limit, and its tests may have stopped the timers.
-    const work = () => this.#removeNow(topic, userId)
-    await (new URL(this.#url).hostname.endsWith('.easypeers.invalid') ? work() : this.#limit.run(work))
+    await this.#inTurn(() => this.#removeNow(topic, userId), this.#removals)
   }
 
   /**
@@ -240,7 +258,36 @@ export class Issuer {
     const iat = nextTimestamp('removal') / 1000
     const infohash = topic === undefined ? undefined : await infohashOf(topic)
     const { privateKey } = await this.#keys()
-    const { status, answer } = await post(this.#url, await signJwt(privateKey, { aud: 'easypeers-removal', iat, sub: userId, infohash }))
-    if (status !== 200 || answer?.accepted !== true) throw notRemoved(this.#url, status, answer)
+    const url = `${this.#url}removals`
+    const removal = await signJwt(privateKey, { aud: 'easypeers-removal', iat, sub: userId, infohash })
+    const { status, answer } = await post(url, removal, 'the user may still have access', 'remove')
+    if (status !== 200 || answer?.accepted !== true) throw notRemoved(url, status, answer)
+  }
+
+  /**
+   * Asks the tracker for the ids of the users that are in a room, or only away from it.
+   * @param {import('easypeers/server').MembersOptions} options
+   * @returns {Promise<string[]>}
+   */
+  async members (options) {
+    const { topic } = checkOptions(options, ['topic'])
+    checkText('topic', topic)
+    return this.#inTurn(async () => {
+      const [{ privateKey }, infohash] = await Promise.all([this.#keys(), infohashOf(topic)])
+      const url = `${this.#url}members`
+      const query = await signJwt(privateKey, { aud: 'easypeers-members', iat: Date.now() / 1000, infohash })
+      const { status, answer } = await post(url, query, "the room's members are unknown", 'members')
+      if (status !== 200 || !Array.isArray(answer?.members)) throw notListed(url, status, answer)
+      return answer.members
+    }, this.#queries)
+  }
+
+  /**
+   * Runs a request to the tracker once `limit` allows it. A network from `easypeers/testing` has no connections to limit, and its tests
+   * may have stopped the timers.
+   * @template T @param {() => Promise<T>} work @param {InFlightLimit} limit
+   */
+  #inTurn (work, limit) {
+    return new URL(this.#url).hostname.endsWith('.easypeers.invalid') ? work() : limit.run(work)
   }
 }

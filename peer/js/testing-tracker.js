@@ -35,6 +35,8 @@ export class Tracker {
   #waiting = new Map()
   /** @type {Removal[]} */
   #removals = []
+  /** The user of each peer that has announced and not said goodbye, by swarm and peer id. @type {Map<string, import('./testing-users.js').User>} */
+  #seats = new Map()
 
   /**
    * Applies a removal, the signed JWT with which a backend revokes a user, to current and future
@@ -45,6 +47,13 @@ export class Tracker {
     const removal = { ...claimsOf(jwt), jwt }
     this.#removals.push(removal)
     for (const client of this.#clients) applyRemoval(client, removal)
+  }
+
+  /** The ids of the users in a room, including those that are disconnected. @param {string} jwt a backend's query, which names the room */
+  users (jwt) {
+    const { infohash } = claimsOf(jwt)
+    const users = [...this.#seats.values()].filter(user => user.infohashes.includes(infohash) && !this.#removals.some(removal => voids(removal, user)))
+    return [...new Set(users.map(({ id }) => id))].sort()
   }
 
   /** Whether a removal has voided the token in this URL. @param {URL} url */
@@ -99,6 +108,8 @@ export class Tracker {
     if (stays && others.some(other => other.id === id)) {
       return send(client, { action, info_hash: swarm, 'failure reason': 'peer_id is in use by another connection', code: 'peer_id_in_use' })
     }
+    if (stays && client.user) this.#seats.set(swarm + id, client.user)
+    else if (client.swarm === swarm) this.#seats.delete(swarm + id)
     Object.assign(client, { id, swarm: stays ? swarm : undefined })
     send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: TRACKER_NAME })
     if (message.follow && !client.follows) send(client, { action: 'changed', documents: '', info_hash: swarm })

@@ -106,15 +106,17 @@ class TestPeer extends nodePeer(Addon, timers, /** @type {any} */ ({ TextDecoder
   }
 }
 
-/** `easypeers/server` offers each removal here before it uses `fetch`. @param {string} url @param {string} removal */
-function postRemoval (url, removal) {
-  const { host } = new URL(url)
+/** `easypeers/server` offers each request here before it uses `fetch`. @param {string} url @param {string} jwt */
+function postAsBackend (url, jwt) {
+  const { host, pathname } = new URL(url)
   if (!isOurs(host)) return undefined
-  networkAt(`ws://${host}`).tracker.remove(removal)
+  const { tracker } = networkAt(`ws://${host}`)
+  if (pathname.endsWith('/members')) return { status: 200, answer: { members: tracker.users(jwt) } }
+  tracker.remove(jwt)
   return { status: 200, answer: { accepted: true } }
 }
 
-Object.assign(globalThis, { [Symbol.for('easypeers test peer')]: TestPeer, [Symbol.for('easypeers test removals')]: postRemoval })
+Object.assign(globalThis, { [Symbol.for('easypeers test peer')]: TestPeer, [Symbol.for('easypeers test backend')]: postAsBackend })
 
 /**
  * Returns the `TestPeer` behind an application's peer object.

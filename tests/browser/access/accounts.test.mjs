@@ -12,6 +12,7 @@ import { after, afterEach, before, test as nodeTest } from 'node:test'
 import * as Y from 'yjs'
 import { makeKeys } from '../accounts.mjs'
 import { serveJsx } from '../bundled.mjs'
+import { metric } from '../clients.mjs'
 import { Lab, hex20, running, standIn, startTracker, until } from '../harness.mjs'
 import { snippet } from '../manual.mjs'
 import { project, withoutAddon } from '../project.mjs'
@@ -350,6 +351,53 @@ test('a removal at one node of a cluster reaches the members at another', async 
   await meet(ann, bob)
   await room.setRole('bob', 'none')
   await until('both know', () => ann.left.includes('bob') && bob.errors.includes('removed'))
+})
+
+test("the manual's route fills a room of a cluster exactly, frees a leaver's seat, and renews passes in a locked room", async () => {
+  const { nodes } = await startCluster()
+  await until('the nodes know each other', async () => (await Promise.all(nodes.map(node => metric(node, 'cluster_nodes')))).every(count => count === 2))
+  const [, backend] = snippet('docs/authentication.md', 'function freeSeats').split(/^const issuer.*|^.. The users/m)
+  const real = new Issuer({ ...keys.issuers[0], tracker: nodes[0].ws })
+  const passes = []
+  const issuer = { members: options => real.members(options), pass: options => passes.push(options.user.id) && real.pass({ ...options, ttl: 4 }) }
+  const { room, lock, passFor } = await new Function('issuer', 'Issuer', `return (async () => { ${backend}; return { room, lock, passFor } })()`)(issuer, Issuer)
+  async function enter (id, at) {
+    const peer = await Easypeers.login(room.topic, { trackers: nodes[at % 2].ws, iceServers: [], pass: request => passFor(id, request) })
+    endings.push(() => peer.close())
+    return peer.on('error', () => {})
+  }
+  const lists = (...ids) => until(`the tracker lists ${ids}`, async () => `${await real.members({ topic: room.topic })}` === `${ids}`)
+
+  const [ann, bob, ...others] = await Promise.allSettled(['ann', 'bob', 'cat', 'dan'].map(enter))
+  assert.deepEqual(others.map(({ reason }) => reason?.cause.message), ['This room is full', 'This room is full'])
+  await lists('ann', 'bob')
+  await bob.value.close()
+  await lists('ann')
+  room.seats.set('bob', 0)
+  const cat = await enter('cat', 1)
+  await lists('ann', 'cat')
+
+  // Only the tracker's list keeps these seats.
+  for (const id of room.seats.keys()) room.seats.set(id, 0)
+  await lock()
+  await assert.rejects(enter('bob', 0), ({ cause }) => cause.message === 'This room is locked')
+  passes.length = 0
+  await until('both have renewed their passes', () => passes.includes('ann') && passes.includes('cat'))
+  await meet(ann.value, cat)
+})
+
+test('a tab that is closed or left is no longer among the members of its room', async () => {
+  const [room, issuer] = [await openRoom(), new Issuer({ ...keys.issuers[0], tracker: lab.ws })]
+  for (const leave of [page => page.goto('about:blank'), page => page.close({ runBeforeUnload: true })]) {
+    const page = await openTab(room, 'bob', `${lab.site.url}/peer.html#${lab.tracker.http}`)
+    await page.evaluate(async ([topic, http]) => {
+      const { Easypeers } = await import(`${http}easypeers.mjs`)
+      await (await Easypeers.login(topic, { pass: fetchPass })).joined()
+    }, [room.topic, lab.tracker.http])
+    assert.deepEqual(await issuer.members({ topic: room.topic }), ['bob'])
+    await leave(page)
+    await until('Bob has left', async () => (await issuer.members({ topic: room.topic })).length === 0)
+  }
 })
 
 test('after Redis has lost its data, a waiting member gets a new pass for the fallback', async () => {

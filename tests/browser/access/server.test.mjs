@@ -194,3 +194,23 @@ test('`remove` rejects unless the tracker confirms it', async t => {
     await fails(() => issuerWith({ tracker: `${tracker}/?token=hunter2` }).remove({ userId: '7' }), code, message)
   }))
 })
+
+test('`members` names its room, and rejects unless it gets a list', async t => {
+  const says = (status, body) => response => response.writeHead(status).end(body)
+  const { tracker, posts } = await listen(t, says(200, '{"members":["7"]}'))
+  const issuer = issuerWith({ tracker: `${tracker}/peers/announce` })
+  assert.deepEqual(await issuer.members({ topic: ANNA.topic }), ['7'])
+  for (const options of [undefined, ANNA.topic, {}, { topic: 7 }]) await fails(() => issuer.members(options), 'invalid_argument', /must be/)
+  assert.deepEqual(posts, [{ path: '/peers/easypeers/members', claims: { aud: 'easypeers-members', iat: posts[0].claims.iat, infohash } }])
+
+  await Promise.all([
+    [says(200, '<!doctype html>'), 'tracker_refused', /status 200.*option "tracker"/],
+    [says(404, 'not found'), 'tracker_refused', /release 0.2/],
+    [says(401, '{"code":"tracker_refused","message":"wrong key"}'), 'tracker_refused', /wrong key/],
+    [says(502, '{"members":[]}'), 'unavailable', /call members again/],
+    [response => response.destroy(), 'unreachable', /members are unknown/]
+  ].map(async ([respond, code, message]) => {
+    const { tracker } = await listen(t, respond)
+    await fails(() => issuerWith({ tracker: `${tracker}/?token=hunter2` }).members({ topic: ANNA.topic }), code, message)
+  }))
+})

@@ -193,6 +193,13 @@ const CAUSES = {
     await fails(issuerAt(tracker), 'unreachable')
   },
 
+  async 'tracker_refused: the issuer asks for the members at a tracker with another key, or a proxy lacks the path' (on) {
+    const tracker = await on.tracker(['--token-key', publicFile])
+    for (const issuer of [issuerAt(tracker, generateKeyPairSync('ed25519')), issuerAt(await on.proxy(tracker, { forwards: () => false }))]) {
+      await assert.rejects(issuer.members({ topic: 'team' }), { code: 'tracker_refused' })
+    }
+  },
+
   async 'identity_in_use: for a second peer, and for a member whose place it has taken' (on) {
     const tracker = await on.tracker()
     const member = on.join(tracker)

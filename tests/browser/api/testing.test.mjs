@@ -104,6 +104,22 @@ const BEHAVIOURS = {
     assert.deepEqual([ben.canWrite, anna.members()[0].canWrite], [false, false])
   },
 
+  async 'the issuer lists each user once, also one that is offline, until the user leaves or is removed' (room) {
+    const { rights, passOf } = backend(room, { anna: true, ben: false, chloe: true })
+    const peers = []
+    for (const id of ['anna', 'anna', 'ben', 'chloe']) peers.push(await enter(room, { pass: passOf(id) }))
+    const [anna, otherTab, ben, chloe] = peers
+    const listed = async (topic = room.topic) => (await room.issuer.members({ topic })).join()
+    await until('all have met', () => anna.members().length === 3)
+    room.disconnect(chloe)
+    await Promise.all([otherTab.close(), ben.close()])
+    await until('Ben has left', async () => await listed() === 'anna,chloe')
+    assert.equal(await listed('another room'), '')
+    delete rights.chloe
+    await room.issuer.remove({ topic: room.topic, userId: 'chloe' })
+    assert.equal(await listed(), 'anna')
+  },
+
   async "the store refuses a viewer's write and a removed user, although they have the edit key" (room) {
     const { key, passOf } = backend(room, { david: false })
     const { token } = JSON.parse(await passOf('david')({ topic: room.topic, address: hex20() }))
