@@ -72,6 +72,21 @@ export function useChannel<T = unknown> (
   peer: Easypeers | null | undefined, name: string, onMessage?: (value: T, context: ChannelContext) => void
 ): Channel<T>['send']
 
+/**
+ * Shares one value for each member, such as a cursor position. It uses a channel with `latest`, so newcomers get the current values.
+ * @param peer The result of `usePeer`.
+ * @param name The name of the channel.
+ * @returns The values of the other members by peer address, and the setter for this member's value. A member has no entry before its first
+ * value, after it has set `null`, and after it has left. You may call the setter at every pointer event, and before there is a peer.
+ * @example
+ * ```js
+ * const [others, setMine] = usePresence(peer, 'cursor')
+ * ```
+ */
+export function usePresence<T = any> (
+  peer: Easypeers | null | undefined, name: string
+): [others: Record<string, T>, setMine: (value: T | null) => void]
+
 export interface SharedStateOptions {
   /** The name of the state. Default: `'default'`. */
   name?: string

@@ -391,6 +391,93 @@ export function useChannel (peer, name, onMessage) {
   }, [name, withPeer])
 }
 
+// ---------------------------------------------------------------- presence
+
+/** @typedef {{ subscribe: (notify: () => void) => () => void, read: () => Record<string, unknown> }} Presence */
+
+/** @type {Presence} */
+const NO_PRESENCE = { subscribe: () => ignore, read: () => NO_VALUES }
+
+/** The shortest time between two renders for other members' values. It is one frame, so a room full of pointers renders no more often than one. */
+const PRESENCE_INTERVAL_MS = 16
+
+/**
+ * The values of each peer's channels, by name. A value arrives only once, so they are shared by all components and outlive them.
+ * @type {WeakMap<Easypeers, Map<string, Presence>>}
+ */
+const presences = new WeakMap()
+
+/** @param {Easypeers} peer @param {string} name */
+function presenceOf (peer, name) {
+  const channels = presences.get(peer) ?? new Map()
+  presences.set(peer, channels)
+  if (!channels.has(name)) channels.set(name, followPresence(peer, name))
+  return /** @type {Presence} */ (channels.get(name))
+}
+
+/** Collects the last value of each member on a channel, for the rest of the peer's life. @param {Easypeers} peer @param {string} name @returns {Presence} */
+function followPresence (peer, name) {
+  /** @type {Map<string, unknown>} */
+  const values = new Map()
+  /** @type {Set<() => void>} */
+  const listeners = new Set()
+  let [shown, isStale, isPausing] = [NO_VALUES, false, false]
+
+  function show () {
+    isPausing = isStale
+    if (!isStale) return
+    isStale = false
+    setTimeout(show, PRESENCE_INTERVAL_MS)
+    // A value may have waited for this listener while its author left.
+    const present = new Set(peer.members().map(({ address }) => address))
+    const entries = [...values].filter(([address]) => present.has(address))
+    if (entries.length === Object.keys(shown).length && entries.every(([address, value]) => shown[address] === value)) return
+    shown = Object.fromEntries(entries)
+    for (const listener of listeners) listener()
+  }
+  function changed () {
+    isStale = true
+    if (!isPausing) show()
+  }
+
+  peer.channel(name).on('message', (value, { from }) => {
+    if (value === null) values.delete(from)
+    else values.set(from, value)
+    changed()
+  })
+  peer.on('leave', ({ address }) => values.delete(address))
+  listenTo(peer, ['join', 'leave', 'lagged'])(changed)
+  return {
+    subscribe (notify) {
+      listeners.add(notify)
+      return () => { listeners.delete(notify) }
+    },
+    read: () => shown
+  }
+}
+
+/** @param {MaybePeer} peer @param {string} name */
+export function usePresence (peer, name) {
+  const { subscribe, read } = peer ? presenceOf(peer, name) : NO_PRESENCE
+  const others = useSyncExternalStore(subscribe, read, NO_PRESENCE.read)
+  const withPeer = useWithPeer(peer)
+  const setMine = useMemo(() => {
+    /** The value that waits for a peer. Only the last one is kept. @type {{ value: unknown } | undefined} */
+    let waiting
+    return (/** @type {unknown} */ value) => {
+      if (waiting) return void (waiting.value = value)
+      const call = waiting = { value }
+      withPeer(peer => {
+        waiting = undefined
+        peer.channel(name).send(call.value ?? null, { latest: true }).catch(error => { if (error.code !== 'closed') throw error })
+      }, () => { waiting = undefined })
+    }
+  }, [name, withPeer])
+  return [others, setMine]
+}
+
+// ---------------------------------------------------------------- shared states
+
 /** @typedef {(now: any) => unknown} Update */
 /**
  * @typedef {object} Deferred

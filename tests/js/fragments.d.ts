@@ -10,6 +10,7 @@ declare const useMembers: typeof import('easypeers/react').useMembers
 declare const useHost: typeof import('easypeers/react').useHost
 declare const useStatus: typeof import('easypeers/react').useStatus
 declare const useChannel: typeof import('easypeers/react').useChannel
+declare const usePresence: typeof import('easypeers/react').usePresence
 declare const useSharedState: typeof import('easypeers/react').useSharedState
 declare const useSharedMap: typeof import('easypeers/react').useSharedMap
 declare const useProviderStatus: typeof import('easypeers/yjs/react').useProviderStatus

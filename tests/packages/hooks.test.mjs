@@ -63,12 +63,16 @@ import { renderToString } from 'react-dom/server'
 import { version } from './room.js'
 console.log(renderToString(createElement(version('server'), { topic: 'topic', name: 'Ann' })))`,
   'types.mts': `import { Media } from 'easypeers/media'
-import { useChannel, useHost, useMembers, usePeer, useSharedMap, useSharedState } from 'easypeers/react'
+import { useChannel, useHost, useMembers, usePeer, usePresence, useSharedMap, useSharedState } from 'easypeers/react'
 const peer = usePeer('topic', { name: 'Ann' })
 const [count, setCount] = useSharedState(peer, 'count', 0)
 const send = useChannel<string>(peer, 'chat', (text, { from }) => text.startsWith(from))
 const host: string | null = useHost(peer)
 setCount(now => now + count + useMembers(peer)[0].name.length)
+const [cursors, setCursor] = usePresence<{ x: number }>(peer, 'cursor')
+setCursor(Object.values(cursors).find(({ x }) => x > 0) ?? null)
+// @ts-expect-error: a cursor has an x
+setCursor({})
 // @ts-expect-error: the channel carries text
 send(1)
 // @ts-expect-error: the count is a number

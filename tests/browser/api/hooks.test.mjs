@@ -18,7 +18,7 @@ const lab = new Lab()
 let folder, url
 
 const APP = `
-import { useChannel, usePeer, useSharedMap, useSharedState, useStatus } from 'easypeers/react'
+import { useChannel, usePeer, usePresence, useSharedMap, useSharedState, useStatus } from 'easypeers/react'
 import { useProvider, useProviderStatus, useYjsValue } from 'easypeers/yjs/react'
 import { Component, StrictMode, useEffect } from 'react'
 import { createRoot } from 'react-dom/client'
@@ -112,6 +112,17 @@ function Seat ({ topic, trackers, maxPeers }) {
   return <p>{[peer && maxPeers, useStatus(peer).links].join()}</p>
 }
 
+function Values ({ peer }) {
+  const [others, setMine] = usePresence(peer, 'cursor')
+  app.set = setMine
+  return <i>({Object.values(others).sort().join('+')})</i>
+}
+
+function Presence ({ topic, trackers, copies = 1 }) {
+  const peer = app.peer = usePeer(topic, { trackers })
+  return <p>{Array.from({ length: copies }, (_, key) => <Values key={key} peer={peer} />)}</p>
+}
+
 class Boundary extends Component {
   state = {}
   static getDerivedStateFromError = error => ({ error })
@@ -127,7 +138,7 @@ globalThis.app = {
   doc: new Doc(),
   providers: new Set(),
   render (kind, props) {
-    const Kind = { Board, Likes, List, Offline, Outline, Own, Rooms, Seat, Status, Texts }[kind]
+    const Kind = { Board, Likes, List, Offline, Outline, Own, Presence, Rooms, Seat, Status, Texts }[kind]
     // StrictMode would greet twice.
     root.render(Kind && <Boundary>{Kind === Rooms ? <Kind {...props} /> : <StrictMode><Kind {...props} /></StrictMode>}</Boundary>)
   }
@@ -566,6 +577,46 @@ test("an application's own document is not copied into the next room", { skip, t
 
 test('a password that is missing reaches the boundary, and opens no room', { skip, timeout }, async () => {
   await (await open('Status', { topic: hex20() })).shows('invalid_argument')
+})
+
+test('usePresence has the resting values of earlier members in every component, and forgets who clears its value or leaves', { skip, timeout }, async () => {
+  const topic = hex20()
+  const ann = await open('Presence', { topic }, true)
+  await ann.shows('()')
+  await ann.page.evaluate(() => ['first', 'ann'].forEach(value => app.set(value)))
+  await ann.download.allow()
+  const bob = await open('Presence', { topic })
+  await bob.shows('(ann)')
+  await bob.page.evaluate(() => app.set('bob'))
+  await ann.shows('(bob)')
+
+  // The values arrive long before this page has a component that wants them.
+  const cat = await open('Presence', { topic, copies: 0 })
+  await cat.page.waitForFunction(() => app.peer?.members().length === 2)
+  for (const copies of [1, 0, 2]) {
+    await cat.render({ copies })
+    await cat.shows('(ann+bob)'.repeat(copies))
+  }
+  await ann.page.evaluate(() => app.set(null))
+  await cat.shows('(bob)(bob)')
+  await bob.render()
+  await cat.shows('()()')
+  await ann.shows('()')
+})
+
+test('usePresence carries no value into the next topic', { skip, timeout }, async () => {
+  const [first, second] = [hex20(), hex20()]
+  const [stayer, waiter] = [await open('Presence', { topic: first }), await open('Presence', { topic: second })]
+  const mover = await open('Presence', { topic: first })
+  for (const [name, { page }] of Object.entries({ stayer, waiter, mover })) await page.evaluate(name => app.set(name), name)
+  await mover.shows('(stayer)')
+  await mover.render({ topic: second })
+  await mover.shows('(waiter)')
+  await stayer.shows('()')
+  await waiter.page.waitForFunction(() => app.peer.members().length === 1)
+  await waiter.shows('()')
+  await mover.page.evaluate(() => app.set('moved'))
+  await waiter.shows('(moved)')
 })
 
 test("the manual's recipe", { skip, timeout }, async () => {

@@ -139,6 +139,15 @@ const SCENARIOS = {
     for (const page of [one, two]) await shows(page, /^To do\s+Doing\s+Plan Move Delete\s+Done\s+Saved$/)
   },
 
+  async 'docs/react.md Cursors.jsx' ({ open }) {
+    const one = await open()
+    await one.locator('div[style]').hover({ position: { x: 92, y: 92 } })
+    const two = await open()
+    await two.locator('mark[style*="left: 100px; top: 100px"]').waitFor()
+    await one.mouse.move(1, 1)
+    await two.locator('mark').waitFor({ state: 'detached' })
+  },
+
   async 'docs/node.md bot.mjs' ({ start }) {
     const bot = start()
     const ended = once(bot, 'exit')
