@@ -1,51 +1,42 @@
-// The backend decides who is in the team. The two maps stand for your database.
+// The backend decides who may be in the room. Its variables stand for your database.
 import { readFileSync } from 'node:fs'
 import type { IncomingMessage, RequestListener } from 'node:http'
 import { json } from 'node:stream/consumers'
 import type { User } from 'easypeers'
 import { Issuer } from 'easypeers/server'
 
-declare module 'easypeers' {
-  interface User { name: string, role: 'admin' | 'editor' | 'viewer' }
-}
+declare module 'easypeers' { interface User { name: string, isTeacher: boolean } }
 
-const TOPIC = 'team board'
-const team = new Map<string, User>([
-  ['1', { id: '1', name: 'Anna', role: 'admin' }],
-  ['2', { id: '2', name: 'Ben', role: 'editor' }],
-  ['3', { id: '3', name: 'Chloe', role: 'viewer' }]
-])
-const sessions = new Map<string, string>()
-
-export function backend (tracker: string): RequestListener {
+export function backend (tracker: string, teacherCode: string): RequestListener {
   const issuer = new Issuer({ privateKey: readFileSync('data/private.pem'), tracker })
-  const key = readFileSync('data/room-key', 'utf8')
+  const [topic, key] = ['workshop', readFileSync('data/room-key', 'utf8')]
+  const sessions = new Map<string, User>()
+  /** While the room is locked, the ids of the users who were in it at that moment. */
+  let admitted: string[] | null = null
 
   async function answer (request: IncomingMessage): Promise<[status: number, text: string]> {
-    const { userId, address } = await json(request) as Record<string, string>
+    const { name, code, address, userId } = await json(request) as Record<string, string>
     if (request.url === '/login') {
-      // This asks for no password. Put your own login here.
+      if (code && code !== teacherCode) return [403, "That is not the teacher's code."]
       const session = crypto.randomUUID()
-      sessions.set(session, userId)
+      sessions.set(session, { id: crypto.randomUUID(), name: String(name).slice(0, 30), isTeacher: !!code })
       return [200, session]
     }
-    const session = request.headers.authorization ?? ''
-    const id = sessions.get(session)
-    if (id === undefined) return [401, 'Please log in again.']
-    if (request.url === '/logout') {
-      // This voids the user's passes. Tabs with other sessions get new ones.
-      sessions.delete(session)
-      await issuer.remove({ topic: TOPIC, userId: id })
-      return [200, '']
+    const user = sessions.get(request.headers.authorization ?? '')
+    if (!user) return [401, 'You have been removed, or the server has restarted.']
+    if (request.url === '/pass') {
+      if (admitted && !admitted.includes(user.id) && !user.isTeacher) return [403, 'The room is locked.']
+      return [200, await issuer.pass({ topic, address, key, user, canWrite: true })]
     }
-    const user = team.get(id)
-    if (!user) return [403, 'You are not in this team.']
-    if (request.url === '/pass') return [200, await issuer.pass({ topic: TOPIC, address, key, user, canWrite: user.role !== 'viewer' })]
-    if (request.url !== '/remove' || user.role !== 'admin') return [403, 'You may not do that.']
-    // The database changes first, because the removed user asks for a new pass at once.
-    team.delete(userId)
-    await issuer.remove({ topic: TOPIC, userId })
-    return [200, '']
+    if (!user.isTeacher) return [403, 'Only the teacher may do that.']
+    if (request.url === '/lock') admitted ??= await issuer.members({ topic })
+    if (request.url === '/unlock') admitted = null
+    if (request.url === '/kick') {
+      // The session ends first, because the removed user asks for a new pass at once.
+      for (const [session, { id }] of sessions) if (id === userId) sessions.delete(session)
+      await issuer.remove({ topic, userId })
+    }
+    return [200, admitted ? 'locked' : 'open']
   }
 
   return async (request, response) => {

@@ -16,12 +16,14 @@ const child = spawn(program, [...args, ...flags], { stdio: ['ignore', 'pipe', 'i
 process.on('exit', () => child.kill())
 const tracker = await new Promise<string>(resolve => createInterface(child.stdout).on('line', line => line.match(/ws:\S+/)?.forEach(resolve)))
 
+const teacherCode = crypto.randomUUID().slice(0, 8)
 const vite = await createServer({
   root: 'client',
   define: { 'import.meta.env.TRACKER_URL': JSON.stringify(tracker) },
   // By default Vite serves the whole project, which would include data/.
   server: { host: '127.0.0.1', port: Number(process.env.PORT ?? 5173), fs: { allow: ['.', '../node_modules'] } },
-  plugins: [{ name: 'backend', configureServer: server => { server.middlewares.use('/api', backend(tracker)) } }]
+  plugins: [{ name: 'backend', configureServer: server => { server.middlewares.use('/api', backend(tracker, teacherCode)) } }]
 })
 await vite.listen()
+console.log(`The teacher's code is ${teacherCode}`)
 vite.printUrls()

@@ -1,4 +1,4 @@
-// examples/board, started with its own command and used by three people.
+// examples/board, started with its own command and used by a teacher and her pupils.
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -30,22 +30,38 @@ async function start (t) {
   const stop = () => isRunning && process.kill(-child.pid, 'SIGINT') && ended
   t.after(stop)
   const [, url] = await until('Vite prints its URL', () => isRunning ? /Local: +(http\S+)\s/.exec(output) : assert.fail(output))
-  return { url, stop }
+  return { url, stop, code: /code is (\w+)/.exec(output)[1] }
 }
 
-async function logIn (url, name) {
-  const tab = await lab.openUrl(url, { viewport: { width: 1000, height: 600 } }, 'board')
-  await tab.page.getByText(`Log in as ${name}`).click()
+async function join (url, name, code = '', script) {
+  const tab = await lab.openUrl(url, { viewport: { width: 1000, height: 900 }, script }, 'board')
+  await tab.page.getByLabel('Your name').fill(name)
+  await tab.page.getByLabel('Code').fill(code)
+  await tab.page.getByText('Join').click()
   return tab
 }
 
-const shows = ({ page }, pattern) => until(`the page shows ${pattern}`, async () => pattern.test(await page.innerText('main')))
+const shows = ({ page }, pattern) => until(`the page shows ${pattern}`, async () => pattern.test(await page.innerText('main')), 60_000)
 const click = ({ page }, selector, hasText, name) => page.locator(selector, { hasText }).getByRole('button', { name }).click()
 
 async function add (tab, text) {
-  await tab.page.getByLabel('New card').fill(text)
+  await tab.page.getByLabel('New note').fill(text)
   await tab.page.keyboard.press('Enter')
-  await until('the form is empty again', async () => await tab.page.getByLabel('New card').inputValue() === '')
+  await until('the form is empty again', async () => await tab.page.getByLabel('New note').inputValue() === '')
+}
+
+/** The place of an element on the board, in pixels. */
+const placeOf = ({ page }, selector, hasText) => page.locator(selector, { hasText }).evaluate(({ offsetLeft, offsetTop }) => [offsetLeft, offsetTop])
+const isAt = (tab, selector, text, place) => until(`${text} is at ${place}`, async () => {
+  return (await placeOf(tab, selector, text)).every((pixels, axis) => Math.abs(pixels - place[axis]) <= 1)
+}, 60_000)
+
+/** Picks a note up 20 pixels from its corner, and moves it to a place on the board without dropping it. */
+async function drag ({ page }, hasText, [left, top]) {
+  await page.locator('article p', { hasText }).hover({ position: { x: 20, y: 20 } })
+  await page.mouse.down()
+  const board = await page.locator('section').boundingBox()
+  await page.mouse.move(board.x + left + 20, board.y + top + 20, { steps: 10 })
 }
 
 test('its types are right, with the versions that it names', { timeout }, async () => {
@@ -57,7 +73,7 @@ test('its types are right, with the versions that it names', { timeout }, async 
   assert.equal(status, 0, stdout)
 })
 
-test('it serves no secret, gives strangers no pass, and lets only the admin remove', { timeout }, async t => {
+test('it serves no secret, gives strangers no pass, and lets only the teacher lock and kick', { timeout }, async t => {
   const { url } = await start(t)
   for (const file of ['data/private.pem', 'data/room-key', 'backend.ts']) {
     for (const route of [file, `@fs${cwd}/${file}`, `@fs${cwd}/${file}?import&raw`]) {
@@ -66,59 +82,72 @@ test('it serves no secret, gives strangers no pass, and lets only the admin remo
   }
   const post = (route, body, authorization = '') => fetch(`${url}api/${route}`, { method: 'POST', body: JSON.stringify(body), headers: { authorization } })
   assert.equal((await post('pass', { address: '0'.repeat(40) })).status, 401)
-  assert.equal((await post('remove', { userId: '1' }, await (await post('login', { userId: '2' })).text())).status, 403)
+  assert.equal((await post('login', { name: 'Ben', code: 'guess' })).status, 403)
+  const pupil = await (await post('login', { name: 'Ben' })).text()
+  for (const route of ['lock', 'unlock', 'kick']) assert.equal((await post(route, { userId: '1' }, pupil)).status, 403)
 })
 
-test('editors write, a viewer watches, the host is removed, and the cards outlive a restart', { timeout }, async t => {
-  const { url, stop } = await start(t)
-  const ben = await logIn(url, 'Ben')
-  for (const text of ['Book the venue', 'Print the posters']) await add(ben, text)
-  const [anna, chloe] = [await logIn(url, 'Anna'), await logIn(url, 'Chloe')]
-  await click(anna, 'article', 'venue', 'Move')
-  await shows(chloe, /You are Chloe \(viewer\)[^]*To do\s+Print the posters\s+Doing\s+Book the venue\s+Done/)
-  assert.deepEqual(await chloe.page.locator('button, input').allInnerTexts(), ['Log out'])
-  await shows(anna, /Chloe \(viewer\)/)
-  await shows(ben, /Anna \(admin\)/)
-  await ben.page.mouse.move(750, 400)
-  await anna.page.locator('mark[style*="left: 75%; top: 400px"]', { hasText: 'Ben' }).waitFor()
+test('a class drags notes, likes them and sees one countdown, and all that outlives a restart', { timeout }, async t => {
+  const { url, code, stop } = await start(t)
+  const [anna, ben] = [await join(url, 'Anna', code), await join(url, 'Ben')]
+  await add(ben, 'More breaks')
+  await drag(ben, 'breaks', [700, 450])
+  await isAt(anna, 'article', 'breaks', [700, 450])
+
+  // Chloe arrives while Ben holds the note still. Her clock is an hour ahead.
+  const chloe = await join(url, 'Chloe', '', '{ const { now } = Date; Date.now = () => now() + 3_600_000 }')
+  await isAt(chloe, 'mark', 'Ben', [720, 470])
+  await isAt(chloe, 'article', 'breaks', [700, 450])
+  await ben.page.mouse.up()
+
+  const all = [anna, ben, chloe]
+  await Promise.all(all.map(tab => tab.page.getByText('♥').click({ clickCount: 3 })))
+  for (const tab of all) await shows(tab, /♥ 9/)
+  await add(chloe, 'Less homework')
+  await anna.page.getByText('Start a minute').click()
+  for (const tab of all) await shows(tab, /^([1-5]?\d|60) s left/)
+  assert.deepEqual(await ben.page.locator('header button').count(), 0)
+  await shows(anna, /homework/)
   if (process.env.SCREENSHOTS) await anna.page.screenshot({ path: path.join(process.env.SCREENSHOTS, 'board.png') })
+
+  // A note returns to its place if its holder leaves.
+  await drag(ben, 'breaks', [300, 500])
+  await isAt(anna, 'article', 'breaks', [300, 500])
+  await ben.page.goto('about:blank')
+  await anna.page.locator('mark', { hasText: 'Ben' }).waitFor({ state: 'detached' })
+  await isAt(anna, 'article', 'breaks', [700, 450])
+
+  await click(anna, 'article', 'homework', 'Delete')
+  await chloe.page.getByText('homework').waitFor({ state: 'detached' })
+  await shows(anna, /^Saved$/m)
   assert.deepEqual(lab.errors(), [])
-
-  await click(anna, 'li', 'Ben', 'Remove')
-  await shows(ben, /^You are not in this team/)
-  for (const { page } of [anna, chloe]) await page.locator('li', { hasText: 'Ben' }).waitFor({ state: 'detached' })
-  await click(anna, 'article', 'posters', 'Delete')
-  await add(anna, 'Find a designer')
-  const cards = /To do\s+Find a designer\s+Doing\s+Book the venue\s+Done/
-  await shows(chloe, cards)
-  await shows(await logIn(url, 'Ben'), /^You are not in this team\.$/m)
-  await shows(anna, /Saved\./)
-  assert.match(await ben.page.innerText('main'), /^You are not in this team/)
-  assert.deepEqual(lab.errors([anna, chloe]), [])
-
   for (const tab of lab.pages) await tab.close()
   await stop()
-  await shows(await logIn((await start(t)).url, 'Chloe'), cards)
+  const dora = await join((await start(t)).url, 'Dora')
+  await shows(dora, /^(\d+ s left|Time is up)[^]*Saved\s+More breaks\s+♥ 9\s*Delete$/)
+  await isAt(dora, 'article', 'breaks', [700, 450])
 })
 
-test('a session outlives a reload and ends at the logout, and neither a blank nor an unsaved card goes unnoticed', { timeout }, async t => {
-  const { url, stop } = await start(t)
-  const tab = await logIn(url, 'Ben')
-  const { page } = tab
-  await shows(tab, /You are Ben/)
-  await page.reload()
-  await page.getByLabel('New card').fill('  ')
-  assert.equal(await page.locator('input:invalid').count(), 1)
+test('a locked room refuses newcomers but not those who reload, and a kicked pupil stays out', { timeout }, async t => {
+  const { url, code } = await start(t)
+  const [anna, ben, chloe] = [await join(url, 'Anna', code), await join(url, 'Ben'), await join(url, 'Chloe')]
+  await shows(anna, /Ben[^]*Chloe|Chloe[^]*Ben/)
+  await anna.page.getByText('Lock the room').click()
+  await shows(anna, /Unlock the room/)
+  const dora = await join(url, 'Dora')
+  await shows(dora, /The room is locked/)
 
-  const authorization = await page.evaluate(() => sessionStorage.getItem('session'))
-  await page.getByText('Log out').click()
-  await page.getByText('Log in as Anna').click()
-  assert.equal((await fetch(`${url}api/pass`, { method: 'POST', body: '{}', headers: { authorization } })).status, 401)
-  await shows(tab, /You are Anna/)
+  for (const { page } of [anna, ben]) await page.reload()
+  await add(ben, 'Still here')
+  await shows(chloe, /Still here/)
+  await click(anna, 'li', 'Chloe', 'Kick')
+  await shows(chloe, /You have been removed/)
+  for (const { page } of [anna, ben]) await page.locator('li', { hasText: 'Chloe' }).waitFor({ state: 'detached' })
 
-  await stop()
-  await add(tab, 'Added during a restart')
-  const [dialog] = await Promise.all([page.waitForEvent('dialog'), page.close({ runBeforeUnload: true })])
-  assert.equal(dialog.type(), 'beforeunload')
-  await dialog.accept()
+  await anna.page.getByText('Unlock the room').click()
+  await shows(anna, /Lock the room/)
+  await dora.page.getByLabel('Your name').fill('Dora')
+  await dora.page.getByText('Join').click()
+  await shows(dora, /Still here/)
+  assert.deepEqual(lab.errors([anna, ben]), [])
 })

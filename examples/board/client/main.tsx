@@ -1,116 +1,105 @@
-// A board for a team. Names and roles come from `user`, which the backend has signed.
+// A board for a class. Names and roles come from `user`, which the backend has signed.
 import type { Easypeers } from 'easypeers'
-import { useChannel, useMembers, usePeer, useSharedMap, useStatus } from 'easypeers/react'
-import { Component, StrictMode, useEffect, useState, type PointerEvent, type PropsWithChildren } from 'react'
+import { useMembers, usePeer, usePresence, useSharedMap, useSharedState, useStatus } from 'easypeers/react'
+import { StrictMode, useEffect, useState, type PointerEvent } from 'react'
 import { createRoot } from 'react-dom/client'
 
-type Card = { text: string, column: number, created: number }
-type Point = { x: number, y: number }
-const COLUMNS = ['To do', 'Doing', 'Done']
+type Point = { left: number, top: number }
+type Drag = Point & { id: string }
 
-async function post (route: string, body: object, session = '', signal?: AbortSignal) {
-  const response = await fetch(`/api/${route}`, { method: 'POST', headers: { authorization: session }, body: JSON.stringify(body), signal })
+// Each tab has its own session, so that you can try several users in one browser. A real login would use an HttpOnly cookie.
+async function post (route: string, body = {}, signal?: AbortSignal) {
+  const response = await fetch(`/api/${route}`, { method: 'POST', headers: { authorization: sessionStorage.session ?? '' }, body: JSON.stringify(body), signal })
   if (!response.ok) throw Object.assign(new Error(await response.text()), { status: response.status })
   return response.text()
 }
 
-/** `onEnd` unmounts the board, which closes its peer. */
-function Board ({ session, onEnd }: { session: string, onEnd: (notice: string) => void }) {
-  const peer: Easypeers | null = usePeer('team board', {
-    trackers: import.meta.env.TRACKER_URL,
-    pass: ({ address, signal }) => post('pass', { address }, session, signal).catch(error => {
-      // These two answers are final. After any other failure, the peer asks again.
-      if ([401, 403].includes(error.status)) onEnd(peer?.saved === false ? `${error.message} Your last changes were not saved.` : error.message)
-      throw error
-    })
-  })
-  const others = useMembers(peer)
-  const { state } = useStatus(peer)
-  const board = useSharedMap<Record<string, Card>>(peer, 'cards', { keep: true })
-  const [cursors, setCursors] = useState<Record<string, Point>>({})
-  const sendCursor = useChannel<Point>(peer, 'cursors', (point, { from }) => {
-    if ([point?.x, point?.y].every(Number.isFinite)) setCursors(all => ({ ...all, [from]: point }))
-  })
+function Board ({ peer }: { peer: Easypeers }) {
+  const members = useMembers(peer)
+  const notes = useSharedMap<Record<string, Point & { text: string }>>(peer, 'notes', { keep: true })
+  const likes = useSharedMap<Record<string, number>>(peer, 'likes', { keep: true })
+  const [cursors, setCursor] = usePresence<Point & { drag?: Drag }>(peer, 'cursor')
+  // A note that is being dragged travels with its cursor. Only the place where it is dropped is saved.
+  const [drag, setDrag] = useState<Drag>()
+  const drags = [drag, ...Object.values(cursors).map(cursor => cursor.drag)]
+  const [grip, setGrip] = useState({ x: 0, y: 0 })
 
-  useEffect(() => {
-    const warn = (event: Event) => { if (peer?.saved === false) event.preventDefault() }
-    addEventListener('beforeunload', warn)
-    return () => removeEventListener('beforeunload', warn)
-  }, [peer])
-
-  async function logOut () {
-    if (peer?.saved === false && !confirm('Your last changes are not saved yet. Log out anyway?')) return
-    // Closing comes first, because saving needs a valid pass.
-    await peer?.close()
-    onEnd(await post('logout', {}, session).catch(() => 'The server has not confirmed the logout.'))
+  function move (event: PointerEvent, isHolding = true) {
+    const board = event.currentTarget.getBoundingClientRect()
+    const next = drag && isHolding ? { id: drag.id, left: Math.max(0, event.pageX - grip.x), top: Math.max(0, event.pageY - grip.y) } : undefined
+    if (drag && !isHolding) notes.update(drag.id, note => note && { ...note, left: drag.left, top: drag.top })
+    setDrag(next)
+    setCursor({ left: event.clientX - board.left, top: event.clientY - board.top, drag: next })
   }
+  function grab (event: PointerEvent, id: string, { left, top }: Point) {
+    event.currentTarget.setPointerCapture(event.pointerId)
+    setGrip({ x: event.pageX - left, y: event.pageY - top })
+    setDrag({ id, left, top })
+  }
+  const add = (form: FormData) => notes.set(crypto.randomUUID(), { text: String(form.get('text')), left: 600 * Math.random(), top: 300 * Math.random() })
 
-  const me = peer?.self.user
-  if (!me || !board.loaded) return <p>{board.error?.message ?? 'Loading…'}</p>
+  return <>
+    <form action={add}><input name='text' aria-label='New note' maxLength={200} required /><button>Add a note</button></form>
+    <p role='status'>{notes.error?.message ?? (!notes.loaded ? 'Loading…' : notes.saved && likes.saved ? 'Saved' : 'Saving…')}</p>
+    <section onPointerMove={move} onLostPointerCapture={event => move(event, false)} onPointerLeave={() => setCursor(null)}>
+      {Object.entries(notes.values).map(([id, note]) => {
+        const { left, top } = drags.find(drag => drag?.id === id) ?? note
+        return <article key={id} style={{ left, top }}>
+          <p onPointerDown={event => grab(event, id, note)}>{note.text}</p>
+          <button onClick={() => peer.state('likes').increment(id)}>♥ {likes.values[id] ?? 0}</button>
+          <button onClick={() => [notes, likes].forEach(map => map.delete(id))}>Delete</button>
+        </article>
+      })}
+      {members.map(({ address, user }) => cursors[address] && <mark key={address} style={{ left: cursors[address].left, top: cursors[address].top }}>{user?.name}</mark>)}
+    </section>
+  </>
+}
 
-  const cards = Object.entries(board.values).sort(([, a], [, b]) => a.created - b.created)
-  const add = (form: FormData) => board.set(crypto.randomUUID(), { text: String(form.get('text')).trim(), column: 0, created: Date.now() })
-  const move = (id: string, card: Card) => board.set(id, { ...card, column: (card.column + 1) % COLUMNS.length })
-  const point = ({ clientX, clientY }: PointerEvent) => sendCursor({ x: clientX / innerWidth, y: clientY }, { latest: true }).catch(console.warn)
+function Header ({ peer }: { peer: Easypeers }) {
+  const [members, { state }, isTeacher] = [useMembers(peer), useStatus(peer), peer.self.user?.isTeacher]
+  const [deadline, setDeadline] = useSharedState(peer, 'deadline', 0, { keep: true })
+  const [now, setNow] = useState(peer.now())
+  useEffect(() => {
+    const timer = setInterval(() => setNow(peer.now()), 100)
+    return () => clearInterval(timer)
+  }, [peer])
+  const [door, setDoor] = useState('open')
+  const ask = (route: string, body?: object) => post(route, body).then(setDoor, alert)
+  useEffect(() => { if (isTeacher) ask('door') }, [isTeacher])
 
-  return (
-    <div onPointerMove={point}>
-      <button className='logout' onClick={logOut}>Log out</button>
-      <p role='status'>You are {me.name} ({me.role}). {state === 'offline' ? 'Offline.' : board.error?.message ?? (board.saved ? 'Saved.' : 'Saving…')}</p>
-      <ul aria-label='Also here'>
-        {others.map(({ address, user }) => user && (
-          <li key={address}>
-            {user.name} ({user.role}){' '}
-            {me.role === 'admin' && user.id !== me.id && <button onClick={() => post('remove', { userId: user.id }, session).catch(alert)}>Remove</button>}
-            {cursors[address] && <mark style={{ left: `${100 * cursors[address].x}%`, top: cursors[address].y }}>{user.name}</mark>}
-          </li>
-        ))}
-      </ul>
-      {peer.canWrite && (
-        <form action={add}>
-          <input name='text' aria-label='New card' maxLength={200} required pattern='.*\S.*' title='A card needs some text.' />
-          <button>Add a card</button>
-        </form>
-      )}
-      <div className='columns'>
-        {COLUMNS.map((title, column) => (
-          <section key={title} aria-label={title}>
-            <h2>{title}</h2>
-            {cards.filter(([, card]) => card.column === column).map(([id, card]) => (
-              <article key={id}>
-                <p>{card.text}</p>
-                {peer.canWrite && <p><button onClick={() => move(id, card)}>Move</button><button onClick={() => board.delete(id)}>Delete</button></p>}
-              </article>
-            ))}
-          </section>
-        ))}
-      </div>
-    </div>
-  )
+  return <header>
+    <b role='timer'>{deadline > now ? `${Math.round((deadline - now) / 1000)} s left` : deadline ? 'Time is up' : 'No countdown'}</b>
+    {isTeacher && <button onClick={() => setDeadline(peer.now() + 60_000)}>Start a minute</button>}
+    {isTeacher && <button onClick={() => ask(door === 'open' ? 'lock' : 'unlock')}>{door === 'open' ? 'Lock' : 'Unlock'} the room</button>}
+    <span>You are {peer.self.user?.name}{state === 'offline' && ', and offline'}.</span>
+    {members.map(({ address, user }) => <li key={address}>{user?.name} {isTeacher && <button onClick={() => ask('kick', { userId: user?.id })}>Kick</button>}</li>)}
+  </header>
 }
 
 function App () {
-  // Each tab has its own session, so that you can try several users in one browser. A real login would use an HttpOnly cookie.
-  const [{ session, notice }, setLogin] = useState({ session: sessionStorage.getItem('session') ?? '', notice: '' })
-  useEffect(() => sessionStorage.setItem('session', session), [session])
-  const logIn = (userId: string) => post('login', { userId }).then(session => setLogin({ session, notice: '' }), alert)
+  const [session, setSession] = useState<string>(sessionStorage.session ?? '')
+  const [notice, setNotice] = useState('')
+  const peer = usePeer(session ? 'workshop' : null, {
+    trackers: import.meta.env.TRACKER_URL,
+    onLoginError: console.warn,
+    pass: ({ address, signal }) => post('pass', { address }, signal).catch(error => {
+      // These two answers are final. After any other failure, the peer asks again.
+      if ([401, 403].includes(error.status)) setSession(sessionStorage.session = '')
+      setNotice(error.message)
+      throw error
+    })
+  })
+  const logIn = (form: FormData) => post('login', Object.fromEntries(form)).then(text => {
+    setSession(sessionStorage.session = text)
+    setNotice('')
+  }, error => setNotice(error.message))
 
-  // A board that is still closing must not end the next user's session.
-  const end = (notice: string) => setLogin(now => now.session === session ? { session: '', notice } : now)
-  if (session) return <ErrorBoundary key={session}><Board session={session} onEnd={end} /></ErrorBoundary>
-  return (
-    <>
-      {notice && <p role='alert'>{notice}</p>}
-      {Object.entries({ 1: 'Anna', 2: 'Ben', 3: 'Chloe' }).map(([id, name]) => <button key={id} onClick={() => logIn(id)}>Log in as {name}</button>)}
-    </>
-  )
-}
-
-/** If the first pass cannot be fetched, `usePeer` throws. The error's `cause` is what `post` has thrown. */
-class ErrorBoundary extends Component<PropsWithChildren> {
-  state = { message: '' }
-  static getDerivedStateFromError = (error: Error) => ({ message: (error.cause instanceof Error ? error.cause : error).message })
-  render () { return this.state.message ? <p role='alert'>{this.state.message}</p> : this.props.children }
+  if (session) return peer ? <><Header peer={peer} /><Board peer={peer} /></> : <p>{notice || 'Loading…'}</p>
+  return <form action={logIn}>
+    <label>Your name <input name='name' maxLength={30} required /></label>
+    <label>Code, if you are the teacher <input name='code' type='password' /></label>
+    <button>Join</button><p role='alert'>{notice}</p>
+  </form>
 }
 
 createRoot(document.querySelector('main')!).render(<StrictMode><App /></StrictMode>)
