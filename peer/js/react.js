@@ -421,6 +421,8 @@ function followPresence (peer, name) {
   const values = new Map()
   /** @type {Set<() => void>} */
   const listeners = new Set()
+  /** The members' addresses, until they change. @type {Set<string> | undefined} */
+  let present
   let [shown, isStale, isPausing] = [NO_VALUES, false, false]
 
   function show () {
@@ -428,9 +430,9 @@ function followPresence (peer, name) {
     if (!isStale) return
     isStale = false
     setTimeout(show, PRESENCE_INTERVAL_MS)
-    // A value may have waited for this listener while its author left.
-    const present = new Set(peer.members().map(({ address }) => address))
-    const entries = [...values].filter(([address]) => present.has(address))
+    // After `lagged`, a member may be gone without its `leave`.
+    const members = present ??= new Set(peer.members().map(({ address }) => address))
+    const entries = [...values].filter(([address]) => members.has(address))
     if (entries.length === Object.keys(shown).length && entries.every(([address, value]) => shown[address] === value)) return
     shown = Object.fromEntries(entries)
     for (const listener of listeners) listener()
@@ -446,7 +448,10 @@ function followPresence (peer, name) {
     changed()
   })
   peer.on('leave', ({ address }) => values.delete(address))
-  listenTo(peer, ['join', 'leave', 'lagged'])(changed)
+  listenTo(peer, ['join', 'leave', 'lagged'])(() => {
+    present = undefined
+    changed()
+  })
   return {
     subscribe (notify) {
       listeners.add(notify)
