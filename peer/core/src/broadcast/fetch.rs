@@ -169,13 +169,15 @@ impl Broadcast {
         };
         let end = self.end_of_patience(clocks, neighbors, id, log);
         let due = next_want.into_iter().chain(end).min();
-        // The application waits for a WANT only if that is likely to be answered.
-        let is_awaited = log.fetch.is_some_and(|fetch| {
-            log.remotes
-                .get(&fetch.link)
-                .is_some_and(|remote| remote.failures == 0)
+        // The application waits for a WANT only if that is likely to be answered. Just after our
+        // return, a late answer is more likely than a lie.
+        let is_likely = |fetch: Fetch| {
+            (log.remotes.get(&fetch.link)).is_some_and(|remote| remote.failures == 0)
                 && !self.is_shunned(now, fetch.link)
-        });
+        };
+        let is_missed = log.stuck_since.is_some_and(|at| at < self.relinks_until)
+            && (log.remotes.values()).any(|remote| log.is_offered_by(remote));
+        let is_awaited = !id.is_latest() && (is_missed || log.fetch.is_some_and(is_likely));
         self.inbox.set_awaited(id, is_awaited);
         if let Some(log) = self.logs.get_mut(id)
             && std::mem::replace(&mut log.due, due) != due
@@ -269,6 +271,9 @@ impl Broadcast {
 
     /// The neighbour that gets the log's next WANT, and when.
     fn next_to_ask(&self, now: Mono, id: LogId, log: &Log) -> Option<(LinkId, Mono)> {
+        if !self.logs.is_wanted(id) {
+            return None;
+        }
         // Thousands of logs may wait for the same allowance, so each tries again at its own time.
         let later = |longest: Duration| now + longest.mul_f32(0.1 + (id.0 % 900) as f32 / 1000.0);
         let is_backed = self.is_backed(log);
@@ -337,7 +342,11 @@ impl Broadcast {
             after: log.have,
             // A gap in a latest log may be for messages that later ones have replaced.
             through: gap_end.filter(|_| !id.is_latest()).unwrap_or(u64::MAX),
-            since_ms: if has_begun { 0 } else { since_ms },
+            since_ms: if has_begun || id.is_latest() {
+                0
+            } else {
+                since_ms
+            },
         };
         self.out.push(send(link, want));
         let Some(remote) = log.remotes.get_mut(&link) else {
@@ -515,7 +524,7 @@ impl Broadcast {
             return;
         };
         let oldest_ms = clocks.wall_ms.saturating_sub(ms(KEPT_FOR));
-        log.trim(|_, oldest| oldest.way.born_ms < oldest_ms);
+        log.trim(|_, oldest| !want.log.is_latest() && oldest.way.born_ms < oldest_ms);
         let (entries, through) = log.answer(want);
         let through = if entries.is_empty() {
             log.have
@@ -532,7 +541,11 @@ impl Broadcast {
                     ..entry.way
                 },
                 message: Arc::clone(&entry.message),
-                class: class(!log.is_own, entry.message.is_large()),
+                // A newcomer would skip a message from before its start if a later one overtook it.
+                class: class(
+                    !log.is_own,
+                    entry.message.is_large() && entry.way.born_ms >= want.since_ms,
+                ),
             });
         }
         let end = Positions {

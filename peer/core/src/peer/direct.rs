@@ -227,6 +227,8 @@ impl Peer {
                 let origin = Origin {
                     id: delivery.id,
                     from: delivery.from,
+                    epoch: delivery.epoch,
+                    is_by_viewer: false,
                     user: delivery.user,
                     is_direct: true,
                     is_late: delivery.is_late,

@@ -182,6 +182,8 @@ mod tests {
         Origin {
             id: MessageId::new([0; 20]),
             from: PeerId::new([from; 20]),
+            epoch: 0,
+            is_by_viewer: false,
             user: None,
             is_direct: false,
             is_late: false,

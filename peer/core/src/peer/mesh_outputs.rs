@@ -81,7 +81,8 @@ impl Peer {
                 }
                 // A large broadcast joins its author's queue. A small one has priority, but may be
                 // held to share a packet unless the neighbour has requested it.
-                let source = message.is_large().then(|| *message.origin.as_bytes());
+                let is_bulk = matches!(class, Class::OwnBulk | Class::ForwardedBulk);
+                let source = is_bulk.then(|| *message.origin.as_bytes());
                 let frame = Outgoing::Gossip { way, message };
                 match source {
                     Some(source) => self.send(links, frame, class, Turn::Source(source)),
@@ -262,22 +263,28 @@ impl Peer {
         self.signer
             .places
             .follow(message.clock_ms(), self.now.wall_ms);
-        let mut unblocked = self.unblocked.iter();
-        if unblocked.any(|&(member, since_ms)| member == message.origin && born_ms < since_ms)
-            || born_ms < self.renewal.readmitted_ms
-        {
-            return;
-        }
         let origin = Origin {
             id: message.id,
             from: message.origin,
+            epoch: message.epoch,
             user: message.user,
+            is_by_viewer: message.is_by_viewer,
             is_direct: false,
             is_late: false,
         };
+        let is_withheld = |&(member, since_ms): &_| member == origin.from && born_ms < since_ms;
+        let is_wanted = match message.is_ordered() {
+            true => {
+                born_ms >= self.renewal.readmitted_ms && !self.unblocked.iter().any(is_withheld)
+            }
+            false => self.is_current(origin),
+        };
+        if !is_wanted {
+            return;
+        }
         let may_be_lost = self.lacks_author_pass(origin)
             && message.lane != super::sender::STATE_LANE
-            && message.log.is_some_and(|log| !log.is_latest())
+            && message.is_ordered()
             && self.mesh.was_missed(self.now, born_ms)
             && around.allows(origin.from);
         if message.lane == Lane::PLAIN {

@@ -74,12 +74,16 @@ pub(super) struct LargeMessage {
     pub(super) since: Mono,
     /// When a piece was last received or served, or was requested while none was in flight.
     pub(super) last_progress: Mono,
+    /// When the last piece arrived, or the download started.
+    pub(super) last_piece: Mono,
     /// When to check whether the download has stalled.
     pub(super) due: Mono,
     /// The number of timeouts since the last piece arrived.
     pub(super) timeouts: u8,
     /// The first source has said that it lacks the message.
     pub(super) is_refused: bool,
+    /// The author has vanished.
+    pub(super) is_orphan: bool,
     /// When the source's speed was last checked, and how many pieces we had then.
     last_speed_check: (Mono, usize),
     /// If that check replaced the source, the number of pieces that the old source sent in its last
@@ -109,9 +113,11 @@ impl LargeMessage {
             is_confirmed: false,
             since: now,
             last_progress: now,
+            last_piece: now,
             due: now + PIECE_TIMEOUT,
             timeouts: 0,
             is_refused: false,
+            is_orphan: false,
             last_speed_check: (now, 0),
             previous_source_pieces: 0,
             was_author_asked: false,
@@ -196,7 +202,7 @@ impl LargeMessage {
         if self.is_complete() {
             self.last_progress + COMPLETE_MESSAGE_TTL
         } else {
-            self.due
+            self.due.min(self.abandoned_at().unwrap_or(Mono::MAX))
         }
     }
 
@@ -267,15 +273,28 @@ impl LargeMessage {
         indices
     }
 
-    /// Assembles the complete message for the application, and reports completion to all
-    /// neighbours.
-    pub(super) fn finish(&self, neighbors: &Neighbors, out: &mut Vec<Output>) -> Delivery {
+    /// When we give the message up, if its author has vanished and no neighbour has all of it.
+    pub(super) fn abandoned_at(&self) -> Option<Mono> {
+        let is_lost = self.is_orphan && !self.readers.values().any(|reader| reader.is_done);
+        is_lost.then(|| self.last_piece + PIECE_TIMEOUT)
+    }
+
+    /// Assembles the complete message for the application.
+    pub(super) fn assemble(&self) -> Delivery {
         let mut data = Vec::with_capacity(self.size);
         for piece in &self.pieces {
             if let Piece::Received(bytes) = piece {
                 data.extend_from_slice(bytes);
             }
         }
+        Delivery {
+            data: Some(data),
+            ..Delivery::new(&self.message, self.way)
+        }
+    }
+
+    /// Reports completion to all neighbours, and returns the message for the application.
+    pub(super) fn finish(&self, neighbors: &Neighbors, out: &mut Vec<Output>) -> Delivery {
         let complete = ChunkRequest {
             message: self.message.id,
             indices: Vec::new(),
@@ -285,12 +304,7 @@ impl LargeMessage {
             frame: complete.into(),
             class: Class::Control,
         });
-        Delivery {
-            message: Arc::clone(&self.message),
-            hops: self.way.hops,
-            born_ms: self.way.born_ms,
-            data: Some(data),
-        }
+        self.assemble()
     }
 
     /// Whether this message's pieces are requested before those of another message by the same
