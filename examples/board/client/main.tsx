@@ -46,7 +46,7 @@ function Board ({ peer }: { peer: Easypeers }) {
         const { left, top } = drags.find(drag => drag?.id === id) ?? note
         return <article key={id} style={{ left, top }}>
           <p onPointerDown={event => grab(event, id, note)}>{note.text}</p>
-          <button onClick={() => peer.state('likes').increment(id)}>♥ {likes.values[id] ?? 0}</button>
+          <button onClick={() => likes.increment(id)}>♥ {likes.values[id] ?? 0}</button>
           <button onClick={() => [notes, likes].forEach(map => map.delete(id))}>Delete</button>
         </article>
       })}
