@@ -245,6 +245,7 @@ export function define (Peer, defaultTracker) {
         if (login) this.#peer.call('resumeLogin', login)
         this.#documents.takeOver(old)
         for (const { takeOver } of this.#states.values()) takeOver(old)
+        for (const { repeat } of this.#channels.values()) repeat()
       },
       // A frozen tab may have missed members that went on without it. Safari freezes hidden tabs without an event.
       resume: () => this.#peer.call('resume'),

@@ -12,6 +12,10 @@ import { warnOnce } from './warnings.js'
 /** @typedef {{ to?: string | string[], target?: string | string[], latest?: string | boolean, meta?: unknown, signal?: AbortSignal }} SendOptions */
 /** @typedef {{ from: string, meta?: string, direct: boolean, canWrite?: false, user?: object, late?: true, error?: { code: string, message: string } }} Head */
 
+/** A tab that returns from the back-forward cache repeats at most this many values of a channel, each of at most this length. */
+const MAX_REPEATED_KEYS = 256
+const MAX_REPEATED_LENGTH = 2 ** 14
+
 /**
  * Converts the option `latest`, with which a value supersedes the sender's earlier ones that have
  * the same key. `true` stands for the empty key, and `undefined` for an ordinary value.
@@ -23,13 +27,16 @@ function keyOf (latest) {
 }
 
 /**
- * Returns the channel object for the application, its listeners, and the function that delivers incoming values to them.
+ * Returns the channel object for the application, its listeners, the function that delivers incoming values to them, and the function that
+ * gives this member's current values to a new Rust peer.
  * @param {string} name
  * @param {import('./outbox.js').Outbox} outbox
  * @param {import('./backlog.js').Backlog} backlog
  */
 export function openChannel (name, outbox, backlog) {
   const listeners = new Listeners(['message', 'error'], event => event === 'message' && backlog.open(name))
+  /** For each key of `latest`, a function that broadcasts the current value again. The oldest comes first. @type {Map<string, () => Promise<unknown>>} */
+  const current = new Map()
   const channel = {
     name,
     /** @param {string} event @param {Function} callback */
@@ -63,6 +70,7 @@ export function openChannel (name, outbox, backlog) {
         }
       }
       return abortable(signal, () => {
+        if (to === undefined && head.latest !== undefined) remember(head.latest, head, data)
         if (to === undefined) return outbox.broadcast(sender, data)
         if (Array.isArray(to)) return outbox.directToAll(sender, to.map(address => hex('to', address)), data)
         return outbox.direct(sender, hex('to', to), data)
@@ -70,6 +78,18 @@ export function openChannel (name, outbox, backlog) {
     }
   }
   Object.assign(channel, { addListener: channel.on, removeListener: channel.off })
+
+  /** @param {string} key @param {object} head @param {string | Uint8Array | Blob} data */
+  function remember (key, head, data) {
+    current.delete(key)
+    if ((typeof data === 'string' || ArrayBuffer.isView(data) ? data.length : data.size) > MAX_REPEATED_LENGTH) return
+    const copy = ArrayBuffer.isView(data) ? new Uint8Array(data) : data
+    current.set(key, () => outbox.broadcast({ lane: `#${name}`, start: (peer, data) => peer.call('channelSend', head, data) }, copy))
+    if (current.size > MAX_REPEATED_KEYS) current.delete(current.keys().next().value ?? key)
+  }
+
+  /** The application has already had the result of each of these sends. */
+  const repeat = () => current.forEach(send => send().catch(() => {}))
 
   /**
    * Emits a value that has arrived, or `error` if Rust could not read it.
@@ -84,5 +104,5 @@ export function openChannel (name, outbox, backlog) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`)
     }
   }
-  return { channel, listeners, deliver }
+  return { channel, listeners, deliver, repeat }
 }

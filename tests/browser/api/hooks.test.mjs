@@ -606,6 +606,20 @@ test('usePresence has the resting values of earlier members in every component, 
   await ann.shows('()')
 })
 
+test('usePresence has the values again on both sides when a tab returns from the cache of pages', { skip, timeout }, async () => {
+  const topic = hex20()
+  const [ann, bob] = [await open('Presence', { topic }), await open('Presence', { topic })]
+  for (const [name, { page }] of Object.entries({ ann, bob })) await page.evaluate(name => app.set(name), name)
+  await Promise.all([ann.shows('(bob)'), bob.shows('(ann)')])
+  const fire = name => bob.page.evaluate(name => globalThis.dispatchEvent(Object.assign(new Event(name), { persisted: true })), name)
+  await fire('pagehide')
+  await ann.shows('()')
+  await ann.page.evaluate(() => app.set('moved'))
+  await fire('pageshow')
+  await bob.shows('(moved)')
+  await ann.shows('(bob)')
+})
+
 test('usePresence carries no value into the next topic', { skip, timeout }, async () => {
   const [first, second] = [hex20(), hex20()]
   const [stayer, waiter] = [await open('Presence', { topic: first }), await open('Presence', { topic: second })]
