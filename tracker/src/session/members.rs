@@ -26,12 +26,15 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// The users of one room at one node, as [`Roster::users`] returns them.
 type Users = Vec<(String, u64)>;
 
+/// Takes the replies to one question, each with the node that has sent it.
+type Replies = mpsc::Sender<(NodeId, Users)>;
+
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     pub(crate) roster: Mutex<Roster>,
     /// The questions that wait for other nodes, by their numbers. Each belongs to an open HTTP
     /// request, so the limits on connections bound them.
-    questions: Mutex<HashMap<[u8; 8], mpsc::Sender<(NodeId, Users)>>>,
+    questions: Mutex<HashMap<[u8; 8], Replies>>,
 }
 
 /// Forgets a question, even if its request is cancelled.
