@@ -151,8 +151,8 @@ impl Logs {
         largest.map(|(id, _)| *id).filter(|_| age_ms == 0)
     }
 
-    /// Drops the messages that are too old, and forgets the logs that have long been silent. A latest
-    /// log stays whole for as long as its author is present.
+    /// Drops the messages that are too old, and forgets the logs that have long been silent. A
+    /// latest log stays whole for as long as its author is present.
     pub(super) fn expire(&mut self, now: Now) {
         let ttl = match self.by_id.len() > CROWDED_LOGS {
             true => AUTHOR_TTL,

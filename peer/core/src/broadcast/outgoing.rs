@@ -179,8 +179,8 @@ impl Broadcast {
         }
     }
 
-    /// Pushes the manifests of our large values that nobody is fetching to a neighbour that has come
-    /// later. It then downloads them for the members that are away.
+    /// Pushes the manifests of our large values that nobody is fetching to a neighbour that has
+    /// come later. It then downloads them for the members that are away.
     fn offer_stranded(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
         for message in self.handover.unreceived_large_values() {
             let remote = (message.log).and_then(|id| self.logs.get(id)?.remotes.get(&link));

@@ -1,9 +1,9 @@
 //! Slows the broadcasts of each key down as the room gets busy, so that an application may send at
 //! every pointer event.
 //!
-//! After a key has sent a value, it *rests*. Only the newest value of that time is kept, and is sent
-//! when the rest ends. Each member counts the room's moving keys by itself, so together they keep to
-//! one budget without having to agree on anything.
+//! After a key has sent a value, it *rests*. Only the newest value of that time is kept, and is
+//! sent when the rest ends. Each member counts the room's moving keys by itself, so together they
+//! keep to one budget without having to agree on anything.
 
 use std::time::Duration;
 

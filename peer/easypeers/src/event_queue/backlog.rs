@@ -4,7 +4,8 @@
 //!
 //! A direct message stays until the buffer overflows, because its sender has already been told that
 //! it was delivered. A broadcast stays for at most [`BROADCAST_WAIT`], and a channel's value with
-//! `latest` until it is replaced or its author leaves. The buffer applies no backpressure, because the application may never open a stream for these messages.
+//! `latest` until it is replaced or its author leaves. The buffer applies no backpressure, because
+//! the application may never open a stream for these messages.
 
 use std::collections::VecDeque;
 use std::time::Duration;

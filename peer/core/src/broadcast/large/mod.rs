@@ -329,6 +329,9 @@ impl LargeMessages {
             && held.sources.front() == Some(&link)
         {
             held.is_refused = true;
+            // A neighbour that lacks a missed message is unlikely to get it soon.
+            let is_only_source = held.way.is_fetched && held.sources.len() == 1;
+            held.timeouts = held.timeouts.saturating_add(is_only_source.into());
             held.due = held.due.min(now + REFUSAL_DELAY);
         }
     }
