@@ -59,7 +59,8 @@ pub(crate) const STALL: Duration = Duration::from_millis(1200);
 /// Replaces [`STALL`] in a hidden page, whose timers fire only once a second.
 pub(crate) const HIDDEN_STALL: Duration = Duration::from_millis(1700);
 
-/// How long the neighbours get to answer a member that checks its own links, at the least.
+/// A host that has lost a tracker goes on for this long without an answer from a neighbour. No
+/// link is given up sooner for the lack of such an answer.
 pub(crate) const SELF_CHECK: Duration = Duration::from_secs(1);
 
 /// A host without links gives up its rank after this time.

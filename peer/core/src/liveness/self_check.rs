@@ -8,7 +8,7 @@
 //!
 //! | Cause | In doubt | Without an answer |
 //! | --- | --- | --- |
-//! | The connection to a tracker has ended. | once the answer is overdue | It replaces its links. |
+//! | The connection to a tracker has ended. | after [`SELF_CHECK`] | It replaces its links. |
 //! | A short stall | at once | It replaces its links. |
 //! | A long stall | at once | It closes its links, and gives up its rank. |
 //! | A sleep | never, since it has given up its rank | It closes its links. |
@@ -24,6 +24,7 @@
 
 use std::time::Duration;
 
+use super::deadlines::SELF_CHECK;
 use crate::time::{Mono, ms};
 
 /// Frames that arrive this soon after a pause may have waited in a buffer, and prove nothing.
@@ -79,6 +80,9 @@ struct Check {
     /// When the answers are overdue. It is `None` afterwards.
     due: Option<Mono>,
     wait: Duration,
+    /// When the loss of a tracker begins to cause doubt. It is `None` afterwards. Unlike `due`, it
+    /// does not depend on this peer's load or round trips, because the room's deadlines do not.
+    doubt_at: Option<Mono>,
     /// When the silence is long, unless a neighbour has answered before.
     long_at: Mono,
     /// When a hint may have removed the peer, if it still lacks its tracker then.
@@ -130,6 +134,7 @@ impl SelfCheck {
             began: now,
             due: Some(now + times.wait),
             wait: times.wait,
+            doubt_at: Some(now + SELF_CHECK),
             long_at: (now + times.until_long).min(running.map_or(Mono::MAX, |check| check.long_at)),
             hinted_at: (now + times.until_hinted)
                 .min(running.map_or(Mono::MAX, |check| check.hinted_at)),
@@ -177,24 +182,29 @@ impl SelfCheck {
         self.0.is_some_and(|check| !check.is_answered)
     }
 
-    /// Whether the peer must not act as the host for now. See the table at the top.
-    pub(crate) fn is_in_doubt(&self) -> bool {
-        self.0.is_some_and(|check| match check.cause {
-            _ if check.is_answered => false,
-            Cause::TrackerLost => check.due.is_none(),
-            Cause::Stall => true,
-            Cause::Sleep => false,
+    /// The time from which the peer must not act as the host. See the table at the top.
+    pub(crate) fn sure_until(&self) -> Mono {
+        self.0.map_or(Mono::MAX, |check| match check.cause {
+            _ if check.is_answered => Mono::MAX,
+            Cause::TrackerLost => check.doubt_at.unwrap_or_default(),
+            Cause::Stall => Mono::ZERO,
+            Cause::Sleep => Mono::MAX,
         })
     }
 
+    pub(crate) fn is_in_doubt(&self, now: Mono) -> bool {
+        self.sure_until() <= now
+    }
+
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        self.0?.due
+        self.0?.due.into_iter().chain(self.0?.doubt_at).min()
     }
 
     /// Returns the next remedy that the facts call for.
     pub(crate) fn poll(&mut self, now: Mono, facts: CheckFacts) -> Option<Remedy> {
         let check = self.0.as_mut()?;
         let is_overdue = check.due.is_none_or(|due| due <= now);
+        check.doubt_at.take_if(|at| *at <= now);
         let is_answered = ms(facts.answered_at) >= ms(check.began);
         check.may_be_hinted &= !facts.has_tracker || now >= check.hinted_at;
         // First, give up the rank if the peer is cut off or seems to have been removed. The check

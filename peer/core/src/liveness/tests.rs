@@ -88,14 +88,14 @@ fn check_after(cause: Cause, until_long: Duration) -> SelfCheck {
 fn a_lost_tracker_causes_doubt_only_when_the_answer_is_overdue() {
     let mut check = check_after(Cause::TrackerLost, SLEEP);
     assert_eq!(check.poll(START + SELF_CHECK - TICK, UNANSWERED), None);
-    assert!(!check.is_in_doubt());
+    assert!(!check.is_in_doubt(START + SELF_CHECK - TICK));
     assert_eq!(
         check.poll(START + SELF_CHECK, UNANSWERED),
         Some(Remedy::ReplaceLinks)
     );
-    assert!(check.is_in_doubt());
+    assert!(check.is_in_doubt(START + SELF_CHECK));
     assert_eq!(check.poll(START + 2 * SECOND, ANSWERED), None);
-    assert!(!check.is_in_doubt());
+    assert!(!check.is_in_doubt(START + 2 * SECOND));
     assert_eq!(
         check.poll(START + 3 * SECOND, ANSWERED),
         Some(Remedy::CloseLinks(START))
@@ -120,7 +120,7 @@ fn a_long_stall_costs_the_rank_unless_a_neighbour_answers_without_a_report() {
         ),
     ] {
         let mut check = check_after(Cause::Stall, Duration::ZERO);
-        assert!(check.is_in_doubt());
+        assert!(check.is_in_doubt(START));
         assert_eq!(check.poll(START + after, facts), remedy);
     }
 }

@@ -198,7 +198,7 @@ impl Peer {
         absences.note_links(now, |member| Some(mesh.last_heard_from(member)?.1));
         // After a pause of our own, every member that we lose counts as away, until we have caught
         // up with the room.
-        if self.members.is_in() && !self.liveness.self_check.is_in_doubt() {
+        if self.members.is_in() && !self.liveness.self_check.is_in_doubt(now) {
             absences.finish_catching_up(now);
         } else if self.room.election.count.others.is_some() {
             absences.keep_catching_up(now);

@@ -323,5 +323,10 @@ impl Peer {
         let mut documents = room.documents.lock();
         documents.awake_until_ms = sleep.awake_until_ms();
         documents.sure_until_ms = sleep.sure_until_ms();
+        if turn_end.is_host {
+            let left = (self.liveness.self_check.sure_until()).saturating_sub(self.now.mono);
+            let doubt_ms = self.now.wall_ms.saturating_add(crate::time::ms(left));
+            documents.sure_until_ms = documents.sure_until_ms.min(doubt_ms);
+        }
     }
 }

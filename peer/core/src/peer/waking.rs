@@ -134,7 +134,7 @@ impl Peer {
 
     /// Whether this peer is the host, but may have been replaced without knowing it.
     pub(super) fn may_be_replaced(&self) -> bool {
-        self.room.election.is_host() && self.liveness.self_check.is_in_doubt()
+        self.room.election.is_host() && self.liveness.self_check.is_in_doubt(self.now.mono)
     }
 
     /// Carries out the decisions of the self-check, which depend on whether the neighbours have

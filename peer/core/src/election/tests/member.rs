@@ -187,7 +187,7 @@ impl Member {
     }
 
     pub(super) fn is_host(&self) -> bool {
-        self.is_awake() && self.election.is_host() && !self.self_check.is_in_doubt()
+        self.is_awake() && self.election.is_host() && !self.self_check.is_in_doubt(Mono::ZERO)
     }
 
     pub(super) fn rank(&self) -> Option<Rank> {

@@ -351,3 +351,31 @@ fn a_member_of_a_large_room_that_was_not_overloaded_notices_a_short_sleep() {
     assert!(world.nodes[sleeper].peer.members.rank() > before);
     assert_whole(&world);
 }
+
+/// A recent stall lengthens the host's waits. The other members know nothing of that stall, and
+/// replace the host after the usual time.
+#[test]
+fn an_overloaded_host_that_loses_its_socket_and_its_links_stops_before_it_is_replaced() {
+    let mut world = room(40, 1);
+    let host = world.host(0).unwrap();
+    world.sleep(host);
+    world.run(SECOND);
+    world.wake(host, Duration::ZERO);
+    world.run(5 * SECOND);
+    assert!(world.is_host(host) && world.nodes[host].peer.stretch.oversleeping() > SECOND);
+
+    world.dead = world.nodes[host].links();
+    world.makes_links = false;
+    world.act(host, |peer, _| peer.on_tracker_lost());
+    let (gone, began) = ([world.nodes[host].me], world.now);
+    let guests = Vec::from_iter(world.awake().into_iter().filter(|at| *at != host));
+    for &guest in &guests {
+        world.act(guest, |peer, now| peer.on_gone(now, &gone));
+    }
+    while !guests.iter().any(|guest| world.is_host(*guest)) {
+        assert!(world.now < began + 3 * SECOND);
+        world.run(STEP);
+    }
+    let took = world.now - began;
+    assert!(!world.is_host(host) && !world.is_current(host), "{took:?}");
+}
