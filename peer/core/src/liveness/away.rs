@@ -17,10 +17,13 @@
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
+use easypeers_proto::wire::frame::{Away, Frame, Hidden};
 
+use super::Verdict;
 use super::deadlines::{AWAY, HIDDEN_STALL, HINTED_PING, RETURN};
 use crate::map::Map;
-use crate::time::Mono;
+use crate::mesh::LinkId;
+use crate::time::{Mono, ms};
 
 /// A page that was just hidden tells its neighbours so at this interval, so that they know when it
 /// froze.
@@ -69,7 +72,7 @@ struct OwnPage {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Absences {
+pub(super) struct Absences {
     own_page: Option<OwnPage>,
     /// Our own page has been hidden at some time.
     was_hidden: bool,
@@ -86,7 +89,7 @@ pub(crate) struct Absences {
 impl Absences {
     /// Notes whether our own page is hidden. Returns the interval to send to the neighbours, if it
     /// is time for that. Zero tells them that the page is visible again.
-    pub(crate) fn set_hidden(&mut self, now: Mono, is_hidden: bool) -> Option<Duration> {
+    pub(super) fn set_hidden(&mut self, now: Mono, is_hidden: bool) -> Option<Duration> {
         if !is_hidden {
             return self.own_page.take().map(|_| Duration::ZERO);
         }
@@ -100,21 +103,29 @@ impl Absences {
         self.own_interval()
     }
 
-    /// The interval that a new neighbour has to be told, if any. A page that is visible again says
-    /// so too, because the neighbour may have lost that news with an earlier link.
-    pub(crate) fn interval_for_new_link(&self) -> Option<Duration> {
-        self.was_hidden
-            .then(|| self.own_interval().unwrap_or_default())
+    /// The frames that tell a new neighbour whether our page is hidden, and whom the room is
+    /// waiting for. A page that is visible again says so too, because the neighbour may have lost
+    /// that news with an earlier link.
+    pub(super) fn greeting(&self, now: Mono) -> Vec<Frame> {
+        let interval_ms = self.own_interval().map_or(0, ms);
+        let mut frames = Vec::from_iter(self.was_hidden.then(|| Hidden::new(interval_ms).into()));
+        for (member, excuse) in self.excuses.iter() {
+            if excuse.is_hidden && now < excuse.until {
+                let remaining_ms = ms(excuse.until.saturating_sub(now)).max(1);
+                frames.push(Away::new(*member, excuse.incarnation, remaining_ms).into());
+            }
+        }
+        frames
     }
 
     /// The longest time between two of our frames, if our page is hidden.
-    pub(crate) fn own_interval(&self) -> Option<Duration> {
+    pub(super) fn own_interval(&self) -> Option<Duration> {
         let page = self.own_page?;
         Some(page.repeat_at.map_or(MAX_INTERVAL, |_| REPEAT_INTERVAL))
     }
 
     /// Notes what a neighbour says about its page. An interval of zero means that it is visible.
-    pub(crate) fn on_hidden(&mut self, now: Mono, neighbor: PeerId, interval: Duration) {
+    pub(super) fn on_hidden(&mut self, now: Mono, neighbor: PeerId, interval: Duration) {
         if interval.is_zero() {
             self.hidden.remove(&neighbor);
             return;
@@ -128,7 +139,7 @@ impl Absences {
     }
 
     /// Updates when each hidden neighbour was last heard. `heard_at` is `None` without a link.
-    pub(crate) fn note_links(&mut self, now: Mono, heard_at: impl Fn(PeerId) -> Option<Mono>) {
+    pub(super) fn note_links(&mut self, now: Mono, heard_at: impl Fn(PeerId) -> Option<Mono>) {
         for (neighbor, hidden) in self.hidden.iter_mut() {
             hidden.heard_at = hidden.heard_at.max(heard_at(*neighbor).unwrap_or_default());
             hidden.hinted_at.take_if(|at| *at < hidden.heard_at);
@@ -140,7 +151,7 @@ impl Absences {
 
     /// Notes that this peer may have been paused or cut off. Its hidden neighbours may then have
     /// been running until now without being heard.
-    pub(crate) fn on_own_interruption(&mut self, now: Mono) {
+    pub(super) fn on_own_interruption(&mut self, now: Mono) {
         for (neighbor, hidden) in self.hidden.iter_mut() {
             if now >= hidden.silent_since() + AWAY {
                 continue;
@@ -158,7 +169,7 @@ impl Absences {
 
     /// Notes a tracker's hint. Returns whether it has to be ignored, because the member is expected
     /// back.
-    pub(crate) fn ignores_hint(&mut self, now: Mono, member: PeerId, incarnation: u64) -> bool {
+    pub(super) fn ignores_hint(&mut self, now: Mono, member: PeerId, incarnation: u64) -> bool {
         if let Some(hidden) = self.hidden.get_mut(&member) {
             hidden.hinted_at.get_or_insert(now);
             return true;
@@ -167,7 +178,7 @@ impl Absences {
     }
 
     /// Whether a hidden neighbour has not answered the PING that followed a hint.
-    pub(crate) fn is_unresponsive(&self, now: Mono, neighbor: PeerId, heard_at: Mono) -> bool {
+    pub(super) fn is_unresponsive(&self, now: Mono, neighbor: PeerId, heard_at: Mono) -> bool {
         let hinted_at = self
             .hidden
             .get(&neighbor)
@@ -175,36 +186,41 @@ impl Absences {
         hinted_at.is_some_and(|at| heard_at <= at && now >= at + HINTED_PING)
     }
 
-    /// How much longer a neighbour that has just been reported is to be listed, if it is hidden.
-    pub(crate) fn patience_with(&self, now: Mono, neighbor: PeerId) -> Option<Duration> {
-        let until = self.hidden.get(&neighbor)?.silent_since().min(now) + AWAY;
-        (until > now).then(|| until.saturating_sub(now))
-    }
-
-    /// Excuses a member for the `remaining` time, or with zero because it is connecting again.
-    /// Returns whether that is news.
-    pub(crate) fn excuse(
+    /// Excuses a member that has just been reported, if it is a neighbour whose page is hidden.
+    pub(super) fn excuse_if_hidden(
         &mut self,
         now: Mono,
         member: PeerId,
         incarnation: u64,
-        remaining: Duration,
-    ) -> bool {
-        let known = self.excuses.get(&member).copied();
+    ) -> Option<Verdict> {
+        let until = self.hidden.get(&member)?.silent_since().min(now) + AWAY;
+        let remaining_ms = (until > now).then(|| ms(until.saturating_sub(now)).max(1))?;
+        self.on_away(now, Away::new(member, incarnation, remaining_ms), None)
+    }
+
+    /// Applies an excuse, and has it forwarded if it is news. A remaining time of zero means that
+    /// the member is connecting again.
+    pub(super) fn on_away(
+        &mut self,
+        now: Mono,
+        away: Away,
+        from: Option<LinkId>,
+    ) -> Option<Verdict> {
+        let known = self.excuses.get(&away.member).copied();
         let mut excuse = known
-            .filter(|excuse| excuse.incarnation == incarnation)
+            .filter(|excuse| excuse.incarnation == away.incarnation)
             .unwrap_or_default();
-        let (is_known, wait) = match remaining.is_zero() {
-            true => (&mut excuse.is_returning, RETURN),
-            false => (&mut excuse.is_hidden, remaining.min(AWAY)),
+        let (is_known, wait) = match away.remaining_ms {
+            0 => (&mut excuse.is_returning, RETURN),
+            ms => (&mut excuse.is_hidden, Duration::from_millis(ms).min(AWAY)),
         };
         if std::mem::replace(is_known, true) {
-            return false;
+            return None;
         }
-        excuse.incarnation = incarnation;
+        excuse.incarnation = away.incarnation;
         excuse.until = excuse.until.max(now + wait);
-        self.excuses.insert(member, excuse);
-        true
+        self.excuses.insert(away.member, excuse);
+        Some(Verdict::Excuse(away, from))
     }
 
     fn excused_until(&self, member: PeerId, incarnation: u64) -> Option<Mono> {
@@ -212,29 +228,14 @@ impl Absences {
         (excuse.incarnation == incarnation).then_some(excuse.until)
     }
 
-    /// The excuses that a new neighbour may have missed: each member, its incarnation and the
-    /// remaining time.
-    pub(crate) fn excuses(&self, now: Mono) -> impl Iterator<Item = (PeerId, u64, Duration)> {
-        let running = self.excuses.iter();
-        running
-            .filter(move |(_, excuse)| excuse.is_hidden && now < excuse.until)
-            .map(move |(member, excuse)| {
-                (
-                    *member,
-                    excuse.incarnation,
-                    excuse.until.saturating_sub(now),
-                )
-            })
-    }
-
     /// This peer has woken or lost its links. Whoever it loses until it is in again is probably
     /// still in the room.
-    pub(crate) fn start_catching_up(&mut self, now: Mono) {
+    pub(super) fn start_catching_up(&mut self, now: Mono) {
         self.catching_up_until = Some(now + AWAY);
     }
 
     /// This peer has reached a tracker, so it will soon be in again, with the others or alone.
-    pub(crate) fn keep_catching_up(&mut self, now: Mono) {
+    pub(super) fn keep_catching_up(&mut self, now: Mono) {
         if let Some(until) = &mut self.catching_up_until {
             *until = now + AWAY;
         }
@@ -242,7 +243,7 @@ impl Absences {
 
     /// This peer has the room's list again. A member that it has taken for lost meanwhile still
     /// needs time to refute that.
-    pub(crate) fn finish_catching_up(&mut self, now: Mono) {
+    pub(super) fn finish_catching_up(&mut self, now: Mono) {
         let grace = RETURN * u32::from(!self.away.is_empty());
         if let Some(until) = &mut self.catching_up_until {
             *until = (*until).min(now + grace);
@@ -250,7 +251,7 @@ impl Absences {
     }
 
     /// This peer has lost its right to be in the room.
-    pub(crate) const fn stop_catching_up(&mut self) {
+    pub(super) const fn stop_catching_up(&mut self) {
         self.catching_up_until = None;
     }
 
@@ -258,33 +259,26 @@ impl Absences {
         (self.excused_until(member, incarnation)).max(self.catching_up_until)
     }
 
-    /// The member list has removed a member without a goodbye. Returns whether it is now away.
-    pub(crate) fn on_lost(&mut self, now: Mono, member: PeerId, incarnation: u64) -> bool {
-        let is_away = self.away_until(member, incarnation) > Some(now);
-        match is_away {
+    /// The member list has removed a member without a goodbye. It is away if it is expected back.
+    pub(super) fn on_lost(&mut self, now: Mono, member: PeerId, incarnation: u64) {
+        match self.away_until(member, incarnation) > Some(now) {
             true => drop(self.away.insert(member, incarnation)),
-            false => drop(self.excuses.remove(&member)),
+            false => self.end(member),
         }
-        is_away
     }
 
-    /// The last incarnation of a member that is away.
-    pub(crate) fn away_with(&self, member: PeerId) -> Option<u64> {
-        self.away.get(&member).copied()
+    pub(super) const fn away(&self) -> &Map<PeerId, u64> {
+        &self.away
     }
 
-    pub(crate) fn away(&self) -> impl Iterator<Item = PeerId> {
-        self.away.keys().copied()
-    }
-
-    /// Stops waiting for a member, because it is back or has left. Returns whether it was away.
-    pub(crate) fn end(&mut self, member: PeerId) -> bool {
+    /// Stops waiting for a member, because it is back or has left.
+    pub(super) fn end(&mut self, member: PeerId) {
         self.excuses.remove(&member);
-        self.away.remove(&member).is_some()
+        self.away.remove(&member);
     }
 
     /// Returns the members whose time is up, and which are therefore gone.
-    pub(crate) fn overdue(&mut self, now: Mono) -> Vec<PeerId> {
+    pub(super) fn overdue(&mut self, now: Mono) -> Vec<PeerId> {
         // A hidden page without links cannot tell a short sleep from a late timer. If it has slept,
         // a member may have tried in vain to return, and needs time for another attempt.
         let is_late = self.next_end().is_some_and(|end| end + HIDDEN_STALL <= now);
@@ -307,7 +301,7 @@ impl Absences {
         ends.min()
     }
 
-    pub(crate) fn deadline(&self) -> Option<Mono> {
+    pub(super) fn deadline(&self) -> Option<Mono> {
         let repeat_at = self.own_page.and_then(|page| page.repeat_at);
         self.next_end().into_iter().chain(repeat_at).min()
     }

@@ -154,7 +154,7 @@ impl Life {
     /// Whether the member's time is up, and a hint or its own timeout allows us to close its link.
     /// The timeout counts only if this peer `is_online`, because the silence may otherwise be its
     /// own.
-    pub(crate) fn is_due_for_removal(&self, now: Mono, is_online: bool) -> bool {
+    pub(super) fn is_due_for_removal(&self, now: Mono, is_online: bool) -> bool {
         (self.is_hinted || (is_online && self.host_timeout.is_some())) && self.expires_at <= now
     }
 

@@ -24,7 +24,9 @@
 
 use std::time::Duration;
 
+use super::Verdict;
 use super::deadlines::SELF_CHECK;
+use crate::reasons::ResyncReason;
 use crate::time::{Mono, ms};
 
 /// Frames that arrive this soon after a pause may have waited in a buffer, and prove nothing.
@@ -54,23 +56,10 @@ pub(crate) struct CheckTimes {
 pub(crate) struct CheckFacts {
     /// When we sent the last PING that a neighbour has answered.
     pub(crate) answered_at: Mono,
-    /// When a report about this peer last arrived.
-    pub(crate) reported_at: Option<Mono>,
     pub(crate) has_links: bool,
     /// Nobody else is listed, or a tracker has just counted nobody else.
     pub(crate) is_alone: bool,
     pub(crate) has_tracker: bool,
-}
-
-/// What the peer has to do.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Remedy {
-    /// Give up the rank. The cause says whether the peer has been running meanwhile.
-    Resynchronize(Cause),
-    /// Look for new links, since the network may have changed. The old ones stay meanwhile.
-    ReplaceLinks,
-    /// Close the links that have been silent since this time.
-    CloseLinks(Mono),
 }
 
 #[derive(Debug, Clone, Copy, Hash)]
@@ -90,7 +79,7 @@ struct Check {
     /// The connection to a tracker has broken, and was not back in time to void the hint.
     may_be_hinted: bool,
     is_answered: bool,
-    /// `Remedy::ReplaceLinks` has been returned.
+    /// `Verdict::ReplaceLinks` has been returned.
     is_replacing: bool,
     /// When a new neighbour last had another member list.
     other_list_at: Option<Mono>,
@@ -200,8 +189,14 @@ impl SelfCheck {
         self.0?.due.into_iter().chain(self.0?.doubt_at).min()
     }
 
-    /// Returns the next remedy that the facts call for.
-    pub(crate) fn poll(&mut self, now: Mono, facts: CheckFacts) -> Option<Remedy> {
+    /// Returns the next verdict that the facts call for. `reported_at` is when a report about this
+    /// peer last arrived.
+    pub(crate) fn poll(
+        &mut self,
+        now: Mono,
+        facts: CheckFacts,
+        reported_at: Option<Mono>,
+    ) -> Option<Verdict> {
         let check = self.0.as_mut()?;
         let is_overdue = check.due.is_none_or(|due| due <= now);
         check.doubt_at.take_if(|at| *at <= now);
@@ -212,10 +207,14 @@ impl SelfCheck {
         if check.cause != Cause::Sleep && !check.is_answered {
             let is_cut_off =
                 check.closes_links() && !is_answered && (is_overdue || !facts.has_links);
-            let last_sign = facts.reported_at.max(check.other_list_at);
+            let last_sign = reported_at.max(check.other_list_at);
             if is_cut_off || last_sign >= Some(check.removable_at()) {
-                let cause = std::mem::replace(&mut check.cause, Cause::Sleep);
-                return Some(Remedy::Resynchronize(cause));
+                return Some(Verdict::Resynchronize(
+                    match std::mem::replace(&mut check.cause, Cause::Sleep) {
+                        Cause::TrackerLost => ResyncReason::LinksLost,
+                        Cause::Stall | Cause::Sleep => ResyncReason::Slept,
+                    },
+                ));
             }
         }
         // Second, close the links that have stayed silent, once their time is up.
@@ -231,7 +230,7 @@ impl SelfCheck {
                 false => check.began + BUFFERED_FOR,
             };
             self.0.take_if(|_| is_overdue)?;
-            return Some(Remedy::CloseLinks(silent_since));
+            return Some(Verdict::CloseLinks(silent_since));
         }
         // Otherwise an answer, or an empty room, ends the check. Without one, the links are
         // replaced as soon as the answers are overdue and a tracker can be reached.
@@ -242,6 +241,6 @@ impl SelfCheck {
         check.due.take_if(|_| is_overdue);
         let may_replace = is_overdue && facts.has_tracker && !check.is_replacing;
         check.is_replacing |= may_replace;
-        may_replace.then_some(Remedy::ReplaceLinks)
+        may_replace.then_some(Verdict::ReplaceLinks)
     }
 }

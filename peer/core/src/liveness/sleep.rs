@@ -46,15 +46,17 @@ pub(crate) enum Pause {
     /// The peer keeps its rank if the room has not gone on without it. This is the time since its
     /// last turn.
     Stall(Duration),
-    /// The peer gives up its rank. Its links may have survived.
-    Sleep,
-    /// The neighbours have closed their links by now, so the peer also drops its links and its
-    /// member list.
-    LongSleep,
+    /// The peer gives up its rank. After a long sleep, the neighbours have closed their links, so
+    /// the peer also drops its links and its member list.
+    Sleep {
+        /// The wall clock at the end of the last turn.
+        since_ms: u64,
+        is_long: bool,
+    },
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct SleepDetector {
+pub(super) struct SleepDetector {
     last_turn: Option<Now>,
     /// When the next turn is due. A turn that is more than `tolerance` later means that we slept.
     due: Option<Now>,
@@ -82,7 +84,7 @@ fn elapsed(now: Now, since: Now) -> Duration {
 
 impl SleepDetector {
     /// Records when the next turn is expected, and how late it may be.
-    pub(crate) fn on_turn_end(&mut self, now: Now, turn_end: TurnEnd) {
+    pub(super) fn on_turn_end(&mut self, now: Now, turn_end: TurnEnd) {
         self.last_turn = Some(now);
         self.heartbeat = turn_end
             .has_documents
@@ -121,43 +123,38 @@ impl SleepDetector {
 
     /// Lowers the tolerance when a frozen or hidden page resumes. The page may have missed a
     /// newcomer, so a long gap counts as a sleep even if throttled timers explain it.
-    pub(crate) fn on_resume(&mut self) {
+    pub(super) fn on_resume(&mut self) {
         self.tolerance = self.tolerance.min(MIN_HIDDEN_SLEEP + self.overload_slack);
     }
 
     /// If the wall clock passes this time before the next turn, the peer has slept.
-    pub(crate) fn awake_until_ms(&self) -> u64 {
+    pub(super) fn awake_until_ms(&self) -> u64 {
         self.due
             .map_or(u64::MAX, |due| after(due, self.tolerance).wall_ms)
     }
 
     /// If the wall clock passes this time before the next turn, a host may have been replaced.
-    pub(crate) fn sure_until_ms(&self) -> u64 {
+    pub(super) fn sure_until_ms(&self) -> u64 {
         let stalls_at = self.stalls_at.filter(|_| self.pulse.is_some());
         stalls_at.map_or(u64::MAX, |at| at.wall_ms)
     }
 
-    /// The wall clock at the end of the last turn.
-    pub(crate) fn last_turn_ms(&self) -> Option<u64> {
-        self.last_turn.map(|turn| turn.wall_ms)
-    }
-
     /// Returns the pause since the last turn, if there was one.
-    pub(crate) fn detect(&mut self, now: Now) -> Option<Pause> {
+    pub(super) fn detect(&mut self, now: Now) -> Option<Pause> {
         let late = self.due.map_or(Duration::ZERO, |due| elapsed(now, due));
         if late > self.tolerance {
             self.due = None;
             self.stalls_at = None;
-            return Some(match late >= LONG_SLEEP + self.overload_slack {
-                true => Pause::LongSleep,
-                false => Pause::Sleep,
+            return Some(Pause::Sleep {
+                since_ms: self.last_turn?.wall_ms,
+                is_long: late >= LONG_SLEEP + self.overload_slack,
             });
         }
         self.stalls_at.take_if(|at| !elapsed(now, *at).is_zero())?;
         Some(Pause::Stall(elapsed(now, self.last_turn?)))
     }
 
-    pub(crate) fn poll_timeout(&self) -> Option<Mono> {
+    pub(super) fn poll_timeout(&self) -> Option<Mono> {
         self.heartbeat.into_iter().chain(self.pulse).min()
     }
 }

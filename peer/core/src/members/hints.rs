@@ -9,6 +9,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::wire::frame::{self, Frame};
 
 use super::Members;
+use crate::liveness::Life;
 use crate::time::Mono;
 
 impl Members {
@@ -42,19 +43,10 @@ impl Members {
         }
     }
 
-    /// Whether a member has not refuted a report in time, and may be removed early because of a
-    /// hint or of the timeout that it has set as host.
-    ///
-    /// The timeout counts only if `is_online` is true, because the silence may otherwise be caused
-    /// by an outage of this peer.
-    pub(crate) fn is_due_for_removal(
-        &mut self,
-        now: Mono,
-        address: PeerId,
-        is_online: bool,
-    ) -> bool {
-        let now = self.clock.read(now);
-        (self.list.get(address)).is_some_and(|entry| entry.life.is_due_for_removal(now, is_online))
+    /// The liveness of a member, and the time on the clock by which its deadlines run.
+    pub(crate) fn life(&mut self, now: Mono, address: PeerId) -> (Life, Mono) {
+        let life = self.list.get(address).map_or(Life::NEW, |entry| entry.life);
+        (life, self.clock.read(now))
     }
 
     /// The frame that tells a neighbour that it has been removed as crashed.

@@ -1,5 +1,5 @@
 //! Keeps a silent member on the application's list while it is expected back, and tells the room to
-//! do the same. [`Absences`](crate::liveness::Absences) explains the rules.
+//! do the same. [`Liveness`](crate::liveness::Liveness) makes the decisions.
 //!
 //! A phone freezes a hidden browser tab (a *page*), which looks like a crash: a tracker sends a
 //! *hint* that the member is gone, and its neighbours *report* it to the room. A page therefore
@@ -19,15 +19,15 @@ use easypeers_proto::crypto::record::Record;
 use easypeers_proto::wire::frame::{Away, Frame, Hidden};
 
 use super::{Outgoing, Output, Peer, Surroundings, Turn};
+use crate::liveness::Event;
 use crate::mesh::{LinkId, Neighbor};
 use crate::message::Class;
 use crate::reasons::{Explanation, LeaveReason};
-use crate::time::ms;
 
 impl Peer {
     /// Whether a member is off the member list, but still on the application's.
     pub(super) fn is_away(&self, member: PeerId) -> bool {
-        self.liveness.absences.away_with(member).is_some()
+        self.liveness.away().contains_key(&member)
     }
 
     /// Whether a member has left, and is not expected back.
@@ -36,12 +36,12 @@ impl Peer {
     }
 
     /// The incarnation of a member that is listed or away.
-    fn incarnation_of(&self, member: PeerId) -> Option<u64> {
+    pub(super) fn incarnation_of(&self, member: PeerId) -> Option<u64> {
         let listed = self.members.get(member).map(|record| record.incarnation());
-        listed.or_else(|| self.liveness.absences.away_with(member))
+        listed.or_else(|| self.liveness.away().get(&member).copied())
     }
 
-    fn tell_neighbors(&mut self, except: Option<LinkId>, frame: Frame) {
+    pub(super) fn tell_neighbors(&mut self, except: Option<LinkId>, frame: Frame) {
         let neighbors = self.mesh.member_neighbors().into_iter();
         let mut links: Vec<LinkId> = neighbors.map(|neighbor| neighbor.link).collect();
         links.retain(|link| Some(*link) != except);
@@ -53,16 +53,10 @@ impl Peer {
     /// Tells a new neighbour whether our page is hidden, and whom the room is waiting for. If it is
     /// our only neighbour, we may have been cut off until now.
     pub(super) fn tell_absences(&mut self, link: LinkId) {
-        let absences = &mut self.liveness.absences;
         if self.mesh.neighbors().nth(1).is_none() {
-            absences.on_own_interruption(self.now.mono);
+            self.tell_liveness(Event::FirstLink);
         }
-        let hidden =
-            (absences.interval_for_new_link()).map(|interval| Hidden::new(ms(interval)).into());
-        let excuses = (absences.excuses(self.now.mono)).map(|(member, incarnation, remaining)| {
-            Away::new(member, incarnation, ms(remaining).max(1)).into()
-        });
-        for frame in hidden.into_iter().chain(excuses).collect::<Vec<_>>() {
+        for frame in self.liveness.greeting(self.now.mono) {
             self.send(
                 vec![link],
                 Outgoing::Frame(frame),
@@ -74,36 +68,21 @@ impl Peer {
 
     pub(super) fn on_hidden(&mut self, from: PeerId, frame: Hidden) {
         let interval = Duration::from_millis(frame.interval_ms);
-        self.liveness
-            .absences
-            .on_hidden(self.now.mono, from, interval);
+        self.tell_liveness(Event::Hidden(from, interval));
     }
 
     /// Handles a neighbour's excuse, unless it is for another incarnation than the one that we
     /// know.
     pub(super) fn on_away(&mut self, from: Neighbor, frame: Away) {
         if self.incarnation_of(frame.member) == Some(frame.incarnation) {
-            self.excuse(Some(from.link), frame);
-        }
-    }
-
-    /// Applies an excuse, and forwards it if it is new. `from` is `None` for our own excuses.
-    ///
-    /// A remaining time of 0 means that the member is connecting again.
-    fn excuse(&mut self, from: Option<LinkId>, frame: Away) {
-        let remaining = Duration::from_millis(frame.remaining_ms);
-        let absences = &mut self.liveness.absences;
-        if absences.excuse(self.now.mono, frame.member, frame.incarnation, remaining) {
-            self.members.void_hint(frame.member);
-            self.tell_neighbors(from, frame.into());
+            self.tell_liveness(Event::Excused(frame, Some(from.link)));
         }
     }
 
     /// Excuses a member that has been reported, if it is a neighbour whose page is hidden.
     pub(super) fn excuse_if_hidden(&mut self, member: PeerId) {
-        let patience = self.liveness.absences.patience_with(self.now.mono, member);
-        if let Some((incarnation, patience)) = self.incarnation_of(member).zip(patience) {
-            self.excuse(None, Away::new(member, incarnation, ms(patience).max(1)));
+        if let Some(incarnation) = self.incarnation_of(member) {
+            self.tell_liveness(Event::Suspected(member, incarnation));
         }
     }
 
@@ -113,27 +92,8 @@ impl Peer {
         if (seems_gone || self.is_away(member))
             && let Some(incarnation) = self.incarnation_of(member)
         {
-            self.excuse(None, Away::new(member, incarnation, 0));
+            self.tell_liveness(Event::Excused(Away::new(member, incarnation, 0), None));
         }
-    }
-
-    /// Notes a tracker's hint, unless the member is expected back. Returns whether the hint counts,
-    /// in which case the caller pings the member and reports it if it stays silent.
-    pub(super) fn note_hint(&mut self, member: PeerId) -> bool {
-        let Some(incarnation) = self.incarnation_of(member) else {
-            return false;
-        };
-        if self
-            .liveness
-            .absences
-            .ignores_hint(self.now.mono, member, incarnation)
-        {
-            // The answer to this PING, or its absence, shows whether the page was frozen when its
-            // socket to the tracker closed.
-            self.mesh.ping_member(self.now, member);
-            return false;
-        }
-        self.members.note_hint(self.now.mono, member)
     }
 
     /// Keeps a member on the application's list although the member list has removed it, if it is
@@ -141,11 +101,11 @@ impl Peer {
     pub(super) fn keep_if_expected(&mut self, record: &Record, reason: LeaveReason) -> bool {
         let member = record.address();
         if matches!(reason, LeaveReason::Goodbye | LeaveReason::PassVoid) {
-            self.liveness.absences.end(member);
             return false;
         }
         self.excuse_if_hidden(member);
-        if !(self.liveness.absences).on_lost(self.now.mono, member, record.incarnation()) {
+        self.tell_liveness(Event::Lost(member, record.incarnation()));
+        if !self.is_away(member) {
             return false;
         }
         if reason == LeaveReason::HostTimeout {
@@ -165,14 +125,16 @@ impl Peer {
     pub(super) fn forget_unreachable(&mut self) {
         let is_unreported = |record: &Arc<Record>| !self.members.suspects(record.address());
         if self.room.election.count.others > Some(0) && self.members.list().any(is_unreported) {
-            self.liveness.absences.start_catching_up(self.now.mono);
+            self.tell_liveness(Event::CutOff);
         }
         self.members.forget_others(self.now.mono);
     }
 
     /// Takes a member that is away off the application's list.
     pub(super) fn stop_waiting_for(&mut self, member: PeerId, reason: LeaveReason) {
-        if self.liveness.absences.end(member) {
+        let was_away = self.is_away(member);
+        self.tell_liveness(Event::Settled(member));
+        if was_away {
             self.out
                 .push_back(Output::Explain(Explanation::Leave(member, reason)));
             self.hide(member);
@@ -185,7 +147,7 @@ impl Peer {
         reason: LeaveReason,
         matches: impl Fn(PeerId) -> bool,
     ) {
-        let away = self.liveness.absences.away();
+        let away = self.liveness.away().keys().copied();
         for member in away.filter(|member| matches(*member)).collect::<Vec<_>>() {
             self.stop_waiting_for(member, reason);
         }
@@ -193,20 +155,14 @@ impl Peer {
 
     /// Tells the neighbours whether our page is hidden, and ends the absences whose time is up.
     pub(super) fn advance_absences(&mut self, around: &dyn Surroundings) {
-        let now = self.now.mono;
-        let (absences, mesh) = (&mut self.liveness.absences, &self.mesh);
-        absences.note_links(now, |member| Some(mesh.last_heard_from(member)?.1));
-        // After a pause of our own, every member that we lose counts as away, until we have caught
-        // up with the room.
-        if self.members.is_in() && !self.liveness.self_check.is_in_doubt(now) {
-            absences.finish_catching_up(now);
-        } else if self.room.election.count.others.is_some() {
-            absences.keep_catching_up(now);
-        }
-        if let Some(interval) = absences.set_hidden(now, around.is_throttled()) {
-            self.tell_neighbors(None, Hidden::new(ms(interval)).into());
-        }
-        for member in self.liveness.absences.overdue(now) {
+        let (now, mesh) = (self.now.mono, &self.mesh);
+        (self.liveness).note_links(now, |member| Some(mesh.last_heard_from(member)?.1));
+        self.tell_liveness(Event::Standing {
+            is_in: self.members.is_in(),
+            has_tracker: self.room.election.count.others.is_some(),
+            is_hidden: around.is_throttled(),
+        });
+        for member in self.liveness.poll_gone(now) {
             self.stop_waiting_for(member, LeaveReason::NotBack);
         }
     }

@@ -27,12 +27,12 @@ use std::time::Duration;
 use easypeers_proto::PeerId;
 
 use super::search::Reach;
-use super::{Outgoing, Output, Peer, Turn};
-use crate::liveness::{Cause, Watched};
+use super::{Outgoing, Peer, Turn};
+use crate::liveness::{Cause, Event, WatchFacts};
 use crate::members::Members;
-use crate::mesh::{Input, LinkId};
+use crate::mesh::LinkId;
 use crate::message::Class;
-use crate::reasons::{CloseReason, ResyncReason};
+use crate::reasons::CloseReason;
 use crate::time::{Mono, Now, ms};
 
 impl Peer {
@@ -44,23 +44,17 @@ impl Peer {
             return;
         }
         for &member in peers {
-            if self.note_hint(member) {
-                self.watch(member);
+            if let Some(incarnation) = self.incarnation_of(member) {
+                self.tell_liveness(Event::Hinted(member, incarnation));
             }
         }
     }
 
     /// Sends a PING to a member if it is a neighbour, and reports it unless it answers.
     pub(super) fn watch(&mut self, member: PeerId) {
-        let (since, timeout) = (self.now.mono, self.mesh.ping_member(self.now, member));
-        self.liveness
-            .watch
-            .neighbors
-            .extend(timeout.map(|timeout| Watched {
-                member,
-                since,
-                report_at: Some(since + timeout),
-            }));
+        if let Some(timeout) = self.mesh.ping_member(self.now, member) {
+            self.tell_liveness(Event::Pinged(member, timeout));
+        }
     }
 
     /// Notes that an offer or an answer of this peer has arrived.
@@ -82,23 +76,11 @@ impl Peer {
             return;
         };
         let age = self.mesh.age_when_last_heard(member).unwrap_or_default();
-        let linked_at = heard_at.saturating_sub(age);
-        let watched = self.liveness.watch.get(member);
-        if watched
-            .is_some_and(|watched| watched.report_at.is_none() && !watched.is_over(now, heard_at))
-            || self
-                .liveness
-                .absences
-                .is_unresponsive(now, member, heard_at)
-            || self
-                .liveness
-                .self_check
-                .suspects_link(linked_at, heard_at, is_answer)
+        let times = (heard_at.saturating_sub(age), heard_at);
+        if (self.liveness).has_abandoned_link(now, member, times, is_answer)
             || self.mesh.is_unresponsive(now, link)
         {
-            self.out
-                .push_back(Output::Close(link, None, CloseReason::Abandoned));
-            self.tell_mesh(Input::LinkClosed(link));
+            self.close_link(link, CloseReason::Abandoned);
             self.members.report_member(now, member);
             self.on_returning(member);
         }
@@ -106,8 +88,8 @@ impl Peer {
 
     /// Notes that the connection whose loss was just handled has broken, so that its tracker
     /// may tell the room that this peer is gone.
-    pub const fn on_tracker_broken(&mut self) {
-        self.liveness.self_check.on_tracker_broken();
+    pub fn on_tracker_broken(&mut self) {
+        self.tell_liveness(Event::TrackerBroken);
     }
 
     /// Handles the end of a connection to a tracker: discards all hints, and checks whether our own
@@ -117,83 +99,60 @@ impl Peer {
     /// before.
     pub(super) fn on_tracker_lost(&mut self) {
         let has_rank_to_lose = self.members.is_in() && self.members.digest().count > 1;
-        self.liveness
-            .watch
-            .on_tracker_lost(self.now.mono, has_rank_to_lose);
         self.search.on_tracker_lost();
         self.members.void_all_hints();
-        self.check_removal();
+        self.tell_liveness(Event::TrackerLost { has_rank_to_lose });
         self.check_self(Cause::TrackerLost, Duration::ZERO);
     }
 
-    /// Reports the neighbours that have not answered the PING of `watch`, and closes their links
-    /// when they are due to be removed.
+    /// Tells liveness the state of each neighbour that has yet to answer the PING of `watch`.
     pub(super) fn advance_watched(&mut self) {
-        let now = self.now.mono;
-        for mut watched in std::mem::take(&mut self.liveness.watch.neighbors) {
-            let Some((link, heard_at)) = self.mesh.last_heard_from(watched.member) else {
-                continue;
+        for (member, since) in self.liveness.watched().collect::<Vec<_>>() {
+            let is_online = match self.is_pair() {
+                true => self.room.election.is_only_guest(since),
+                false => ms(self.mesh.answered_at()) >= ms(since),
             };
-            // `is_online` says that the silence is not caused by an outage of this peer. Normally
-            // another neighbour's answer to a PING shows that. In a room of two, only a tracker
-            // can.
-            let is_pair = self.members.digest().count == 2;
-            let is_online = match is_pair {
-                // While we check our own links, the host may have closed its link because it took
-                // this peer for crashed.
-                _ if self.liveness.self_check.awaits_answer() => false,
-                true => self.room.election.is_only_guest(watched.since),
-                false => ms(self.mesh.answered_at()) >= ms(watched.since),
-            };
-            if watched.is_over(now, heard_at) {
-                self.members.void_hint(watched.member);
-            } else if self
-                .members
-                .is_due_for_removal(now, watched.member, is_online)
-            {
-                // A member that is only stalled will read this notice right after the report.
-                // Without the notice, it would just refute the report and carry on.
-                let notice = Outgoing::Frame(Members::removal_notice());
-                self.send(vec![link], notice, Class::Control, Turn::First);
-                self.out
-                    .push_back(Output::Close(link, None, CloseReason::Removed));
-                self.tell_mesh(Input::LinkClosed(link));
-            } else {
-                // Another member's report starts the host's timeout, which may end before the PING
-                // on a new or slow link is overdue. So we do not wait for `report_at` then.
-                let has_timeout = self.members.has_host_timeout(watched.member);
-                let is_reported = has_timeout && self.members.suspects(watched.member);
-                if (watched.report_at.take_if(|at| is_reported || *at <= now)).is_some() {
-                    self.members.report_member(now, watched.member);
-                    if self.members.is_hinted(watched.member) {
-                        // If the member has only changed its network, it is waiting for a
-                        // replacement of this link.
-                        self.mesh.doubt(link);
-                    }
-                    // Get the evidence for `is_online` that a removal by the host's timeout needs.
-                    match is_pair {
-                        _ if !has_timeout => {}
-                        true => self.ask_trackers(false),
-                        false => self.mesh.ping_all(self.now),
-                    }
+            let facts = self.mesh.last_heard_from(member).map(|(_, heard_at)| {
+                let (life, list_time) = self.members.life(self.now.mono, member);
+                WatchFacts {
+                    heard_at,
+                    life,
+                    list_time,
+                    is_online,
                 }
-                self.liveness.watch.neighbors.push(watched);
-            }
+            });
+            self.tell_liveness(Event::Watched(member, facts));
         }
     }
 
-    /// A neighbour says that it has removed this peer after a hint.
-    pub(super) fn on_taken_for_crashed(&mut self) {
-        self.liveness.watch.on_removed(self.now.mono);
-        self.check_removal();
+    fn is_pair(&self) -> bool {
+        self.members.digest().count == 2
     }
 
-    /// Resynchronises if this peer was taken for crashed and has really lost a tracker.
-    ///
-    /// Such a peer has had no time to step down, and the room may have another host by now.
-    fn check_removal(&mut self) {
-        if self.liveness.watch.take_removal() && self.members.is_in() {
-            self.resynchronize(ResyncReason::TakenForCrashed);
+    pub(super) fn report_neighbor(&mut self, member: PeerId) {
+        self.members.report_member(self.now.mono, member);
+        // If the member has only changed its network, it is waiting for a replacement of its link.
+        if let Some((link, _)) = self.mesh.last_heard_from(member)
+            && self.members.is_hinted(member)
+        {
+            self.mesh.doubt(link);
+        }
+        // A removal by the host's timeout needs evidence that this peer is online. Another
+        // neighbour's answer shows that. In a room of two, only a tracker can.
+        match self.is_pair() {
+            _ if !self.members.has_host_timeout(member) => {}
+            true => self.ask_trackers(false),
+            false => self.mesh.ping_all(self.now),
+        }
+    }
+
+    pub(super) fn remove_neighbor(&mut self, member: PeerId) {
+        if let Some((link, _)) = self.mesh.last_heard_from(member) {
+            // A member that is only stalled will read this notice right after the report. Without
+            // the notice, it would just refute the report and carry on.
+            let notice = Outgoing::Frame(Members::removal_notice());
+            self.send(vec![link], notice, Class::Control, Turn::First);
+            self.close_link(link, CloseReason::Removed);
         }
     }
 
@@ -204,10 +163,7 @@ impl Peer {
 
     /// Tells the mesh if this new link may be the only one to another part of the room.
     pub(super) fn note_bridge(&mut self, link: LinkId, peer: PeerId) {
-        if self.search.is_running()
-            || self.has_lost(peer)
-            || self.liveness.self_check.awaits_answer()
-        {
+        if self.search.is_running() || self.has_lost(peer) || self.liveness.awaits_answer() {
             self.mesh.note_bridge(link);
         }
     }

@@ -79,7 +79,6 @@ impl Peer {
     pub(super) fn lease_renewed_at(&self) -> Mono {
         let heard_at = self.mesh.last_heard_from_member().unwrap_or_default();
         self.liveness
-            .watch
             .lease_renewed_at(self.mesh.answered_at(), heard_at)
     }
 
@@ -123,7 +122,7 @@ impl Peer {
     }
 
     fn watch_once(&mut self, host: PeerId) {
-        if self.liveness.watch.get(host).is_none() {
+        if self.liveness.watched().all(|(member, _)| member != host) {
             self.watch(host);
         }
     }

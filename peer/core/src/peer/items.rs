@@ -26,6 +26,7 @@ use super::requests::is_for_host;
 use super::room::ROOM_MARK_NUMBER;
 use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
 use crate::broadcast::KEPT_FOR;
+use crate::liveness::Event;
 use crate::members;
 use crate::message::{Class, LinkId};
 use crate::reasons::{Explanation, LeaveReason};
@@ -269,7 +270,7 @@ impl Peer {
                 self.signal.on_admitted(record.address());
                 self.search.on_listed(record.address());
                 self.has_last_member_left = false;
-                self.liveness.absences.end(record.address());
+                self.tell_liveness(Event::Settled(record.address()));
                 self.show(record, around);
             }
             members::Output::Update(record) => {
@@ -310,7 +311,7 @@ impl Peer {
                     let leave = Explanation::Leave(record.address(), reason);
                     self.out.push_back(Output::Explain(leave));
                 }
-                self.liveness.absences.end(record.address());
+                self.tell_liveness(Event::Settled(record.address()));
                 self.hide(record.address());
             }
             members::Output::Goodbye(address) => {
@@ -329,9 +330,9 @@ impl Peer {
                 let checks = self.search.on_link_broken(self.now.mono);
                 self.out.extend(checks.then_some(Output::CheckTrackers));
             }
-            members::Output::TakenForCrashed => self.on_taken_for_crashed(),
+            members::Output::TakenForCrashed => _ = self.tell_liveness(Event::Removed),
             members::Output::Suspected(member) => self.excuse_if_hidden(member),
-            members::Output::Reported => self.liveness.watch.on_reported(self.now.mono),
+            members::Output::Reported => _ = self.tell_liveness(Event::Reported),
             members::Output::Linked(link) => {
                 self.advance_time();
                 self.tell_absences(link);

@@ -54,7 +54,7 @@
 //!   the crate's module `election`.
 //! - Recovering from crashes and partitions: `healing`, `search`, `host_timeout`.
 //! - Absences of other members and of this peer: `absence`, `waking`. The decisions are made in the
-//!   crate's module `liveness`.
+//!   crate's module `liveness`, and `verdicts` carries them out.
 //! - Persistence: `keep`.
 //! - Leaving without losing messages: `departure`.
 
@@ -85,6 +85,7 @@ pub mod signatures;
 mod signer;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 mod waking;
 #[cfg(test)]
 pub(crate) mod world;
@@ -702,7 +703,7 @@ impl Peer {
         let deadlines = [
             self.deadline_without_room(),
             self.room.deadline(),
-            self.liveness.sleep.poll_timeout(),
+            self.liveness.next_pulse(),
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -723,9 +724,7 @@ impl Peer {
             self.pacer.deadline(),
             self.departure.deadline,
             self.search.deadline(),
-            self.liveness.watch.deadline(),
-            self.liveness.absences.deadline(),
-            self.liveness.self_check.deadline(),
+            self.liveness.deadline(),
             self.departure.recount_at,
             self.heartbeats.deadline,
         ];

@@ -28,7 +28,7 @@ use super::{Call, Count, Output, Peer, SharedDocuments, Surroundings};
 use crate::direct::Ticket;
 use crate::election::Election;
 use crate::election::rank::{self, Rank};
-use crate::liveness::TurnEnd;
+use crate::liveness::{Event, TurnEnd};
 use crate::reasons::{LeaveReason, ResyncReason};
 use crate::state::Exchange;
 use crate::time::Mono;
@@ -215,7 +215,7 @@ impl Peer {
 
     /// Drops all links and members, because this peer has lost its pass.
     pub(super) fn go_offline(&mut self) {
-        self.liveness.absences.stop_catching_up();
+        self.tell_liveness(Event::PassLost);
         self.stop_waiting_if(LeaveReason::Unreachable, |_| true);
         self.forget_room();
         self.ask_trackers(true);
@@ -318,15 +318,12 @@ impl Peer {
             lease_end: room.election.lease().map(|(_, end)| end),
             stretch: self.stretch,
         };
-        let sleep = &mut self.liveness.sleep;
-        sleep.on_turn_end(self.now, turn_end);
-        let mut documents = room.documents.lock();
-        documents.awake_until_ms = sleep.awake_until_ms();
-        documents.sure_until_ms = sleep.sure_until_ms();
-        if turn_end.is_host {
-            let left = (self.liveness.self_check.sure_until()).saturating_sub(self.now.mono);
-            let doubt_ms = self.now.wall_ms.saturating_add(crate::time::ms(left));
-            documents.sure_until_ms = documents.sure_until_ms.min(doubt_ms);
-        }
+        self.tell_liveness(Event::TurnEnded(turn_end));
+        let mut documents = self.room.documents.lock();
+        documents.awake_until_ms = self.liveness.awake_until_ms();
+        documents.sure_until_ms = match turn_end.is_host {
+            true => self.liveness.sure_until_ms(self.now),
+            false => u64::MAX,
+        };
     }
 }

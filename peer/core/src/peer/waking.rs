@@ -6,9 +6,7 @@
 //!
 //! After a sleep, a shorter *stall* or the loss of a tracker, the peer pings its neighbours to find
 //! out whether its links work and whether the room has removed it.
-//! [`SelfCheck`](crate::liveness::SelfCheck) judges the answers, and this file carries out its
-//! decisions. A *hint* is a tracker's claim that a member is gone, after which the room removes
-//! that member sooner.
+//! [`Liveness`](crate::liveness::Liveness) judges the answers.
 
 use std::time::Duration;
 
@@ -17,8 +15,8 @@ use easypeers_proto::wire::frame::Roster;
 
 use super::{Output, Peer};
 use crate::broadcast::KEPT_FOR;
-use crate::liveness::{Cause, CheckFacts, CheckTimes, Pause, Remedy, deadlines};
-use crate::mesh::Input;
+use crate::liveness::{Cause, CheckFacts, Event, Pause, deadlines};
+use crate::mesh::{Input, LinkId};
 use crate::reasons::{CloseReason, ResyncReason};
 use crate::signal;
 use crate::time::{Mono, Now, ms};
@@ -41,7 +39,7 @@ impl Peer {
     /// Checks for a missed sleep. Call it when the browser tab is hidden, is shown, or runs again
     /// after it was frozen.
     pub fn on_resume(&mut self, now: Now) {
-        self.liveness.sleep.on_resume();
+        self.tell_liveness(Event::Resumed);
         self.set_time(now);
     }
 
@@ -49,32 +47,22 @@ impl Peer {
     /// pass has expired.
     pub(super) fn set_time(&mut self, now: Now) {
         self.now = now;
-        if let Some(pause) = self.liveness.sleep.detect(now) {
-            self.on_pause(pause);
-        }
+        self.tell_liveness(Event::Input);
         self.check_own_pass();
     }
 
-    fn on_pause(&mut self, pause: Pause) {
+    pub(super) fn on_pause(&mut self, pause: Pause) {
         let now = self.now.mono;
         self.mesh.expect_missed_broadcasts(self.now);
-        self.liveness.absences.start_catching_up(now);
-        // The answers of the hinted members may be waiting to be read.
-        self.liveness.watch.neighbors.clear();
         self.members.void_all_hints();
         if !matches!(pause, Pause::Stall(length) if length < deadlines::SLEEP) {
             self.members.on_wake(now);
         }
-        if let Pause::Stall(length) = pause {
-            return self.check_self(Cause::Stall, length);
-        }
-        let is_long = pause == Pause::LongSleep;
-        self.begin_outage(
-            self.liveness
-                .sleep
-                .last_turn_ms()
-                .unwrap_or(self.now.wall_ms),
-        );
+        let (since_ms, is_long) = match pause {
+            Pause::Stall(length) => return self.check_self(Cause::Stall, length),
+            Pause::Sleep { since_ms, is_long } => (since_ms, is_long),
+        };
+        self.begin_outage(since_ms);
         self.mesh.on_wake(now, is_long);
         if is_long {
             self.forget_room();
@@ -86,34 +74,16 @@ impl Peer {
         self.check_self(Cause::Sleep, Duration::ZERO);
     }
 
-    /// How long a silence of this peer must be to count as long. By then, the room may have removed
-    /// this peer without a hint, or the host may have stepped down for lack of an answer.
-    fn long_silence(&self) -> Duration {
-        let by_timeout = (self.timeout_of_other_host())
-            .map(|timeout| timeout.saturating_sub(deadlines::LEASE_MARGIN * 2));
-        by_timeout.unwrap_or(Duration::MAX).min(deadlines::SLEEP)
-    }
-
     /// Begins to check whether the links still work, and whether the room still has this peer.
     /// `silent_for` is how long this peer has already been silent.
     pub(super) fn check_self(&mut self, cause: Cause, silent_for: Duration) {
-        self.liveness.absences.on_own_interruption(self.now.mono);
-        // The room ignores hints about a hidden page.
-        let hinted_silence = match self.liveness.absences.own_interval() {
-            Some(_) => self.long_silence(),
-            None => deadlines::HINTED_REMOVAL,
-        };
-        let times = CheckTimes {
-            wait: (self.mesh.median_round_trip() * 3).max(deadlines::SELF_CHECK)
-                + self.stretch.oversleeping(),
-            until_long: self.long_silence().saturating_sub(silent_for),
-            until_hinted: hinted_silence.saturating_sub(silent_for),
-        };
-        if self.liveness.self_check.begin(self.now.mono, cause, times) {
-            self.mesh.ping_all(self.now);
-            // The application may read its standing before this turn ends.
-            self.update_standing();
-        }
+        self.tell_liveness(Event::Interrupted {
+            cause,
+            silent_for,
+            round_trip: self.mesh.median_round_trip(),
+            slack: self.stretch.oversleeping(),
+            host_timeout: self.timeout_of_other_host(),
+        });
     }
 
     /// Passes the digest (length and hash) of a neighbour's member list to a running self-check.
@@ -121,55 +91,44 @@ impl Peer {
     /// On a new link, the digest shows whether the neighbour has removed this peer meanwhile. Any
     /// notice of such a removal arrives before the digest, so the neighbour can now be pinged.
     pub(super) fn check_roster(&mut self, from: PeerId, roster: Roster) {
-        let (now, check) = (self.now.mono, &mut self.liveness.self_check);
         if let Some(age) = self.mesh.age_when_last_heard(from)
             && roster != self.members.digest()
         {
-            check.on_other_list(now, now.saturating_sub(age));
+            let linked_at = self.now.mono.saturating_sub(age);
+            self.tell_liveness(Event::OtherList { linked_at });
         }
-        if check.awaits_answer() {
+        if self.liveness.awaits_answer() {
             self.mesh.ping_all(self.now);
         }
     }
 
     /// Whether this peer is the host, but may have been replaced without knowing it.
     pub(super) fn may_be_replaced(&self) -> bool {
-        self.room.election.is_host() && self.liveness.self_check.is_in_doubt(self.now.mono)
+        self.room.election.is_host() && self.liveness.is_in_doubt(self.now.mono)
     }
 
     /// Carries out the decisions of the self-check, which depend on whether the neighbours have
     /// answered.
     pub(super) fn advance_self_check(&mut self) {
-        loop {
-            let count = self.room.election.count;
-            let has_links = self.mesh.neighbors().next().is_some();
-            let is_counted_alone = !has_links && count.others == Some(0) && count.is_sure();
-            let facts = CheckFacts {
-                answered_at: self.mesh.answered_at(),
-                reported_at: self.liveness.watch.reported_at(),
-                has_links,
-                is_alone: self.members.digest().count == 1 || is_counted_alone,
-                has_tracker: count.others.is_some(),
-            };
-            match self.liveness.self_check.poll(self.now.mono, facts) {
-                Some(Remedy::Resynchronize(cause)) => {
-                    self.liveness.absences.start_catching_up(self.now.mono);
-                    self.ask_trackers(false);
-                    self.resynchronize(match cause {
-                        Cause::TrackerLost => ResyncReason::LinksLost,
-                        Cause::Stall | Cause::Sleep => ResyncReason::Slept,
-                    });
-                }
-                Some(Remedy::ReplaceLinks) => self.replace_links(),
-                Some(Remedy::CloseLinks(silent_since)) => self.close_dead_links(silent_since),
-                None => return self.advance_outage(),
-            }
+        while self.tell_liveness(Event::Links(self.check_facts())) {}
+        self.advance_outage();
+    }
+
+    fn check_facts(&self) -> CheckFacts {
+        let count = self.room.election.count;
+        let has_links = self.mesh.neighbors().next().is_some();
+        let is_counted_alone = !has_links && count.others == Some(0) && count.is_sure();
+        CheckFacts {
+            answered_at: self.mesh.answered_at(),
+            has_links,
+            is_alone: self.members.digest().count == 1 || is_counted_alone,
+            has_tracker: count.others.is_some(),
         }
     }
 
     /// Starts to connect a replacement for each link that can have one, and publishes offers
     /// through a tracker.
-    fn replace_links(&mut self) {
+    pub(super) fn replace_links(&mut self) {
         let links: Vec<_> = self.mesh.up_links().map(|(link, _)| link).collect();
         for link in links {
             self.mesh.doubt(link);
@@ -180,7 +139,7 @@ impl Peer {
         }
     }
 
-    fn close_dead_links(&mut self, silent_since: Mono) {
+    pub(super) fn close_dead_links(&mut self, silent_since: Mono) {
         self.close_links(silent_since);
         // If every link is dead and no tracker has answered either, the trackers' connections are
         // probably dead too, so they are replaced.
@@ -197,9 +156,13 @@ impl Peer {
             _ => CloseReason::Silent,
         };
         for link in self.mesh.silent_links(silent_since) {
-            self.out.push_back(Output::Close(link, None, reason));
-            self.tell_mesh(Input::LinkClosed(link));
+            self.close_link(link, reason);
         }
+    }
+
+    pub(super) fn close_link(&mut self, link: LinkId, reason: CloseReason) {
+        self.out.push_back(Output::Close(link, None, reason));
+        self.tell_mesh(Input::LinkClosed(link));
     }
 
     fn begin_outage(&mut self, since_ms: u64) {

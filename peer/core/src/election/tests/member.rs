@@ -10,7 +10,7 @@ use easypeers_proto::crypto::record::Seniority;
 
 use crate::election::rank::{self, Rank};
 use crate::election::{Action, Count, Election, Facts, Fetched, ListFacts};
-use crate::liveness::{Cause, CheckFacts, CheckTimes, Remedy, SelfCheck, deadlines};
+use crate::liveness::{Cause, CheckFacts, CheckTimes, SelfCheck, Verdict, deadlines};
 use crate::reasons::ResyncReason;
 use crate::time::{Mono, Now, ms};
 
@@ -284,15 +284,17 @@ impl Member {
             });
             let facts = CheckFacts {
                 answered_at: if is_answered { mono } else { Mono::ZERO },
-                reported_at: is_reported.then_some(mono),
                 has_links: self.links.iter().any(Option::is_some),
                 is_alone: self.listed().count() == 0,
                 has_tracker: others.is_some() && self.is_at_tracker(),
             };
-            match self.self_check.poll(mono, facts) {
-                Some(Remedy::Resynchronize(_)) => self.resynchronize(now, ResyncReason::Slept),
+            match self
+                .self_check
+                .poll(mono, facts, is_reported.then_some(mono))
+            {
+                Some(Verdict::Resynchronize(_)) => self.resynchronize(now, ResyncReason::Slept),
                 // The probes close the silent links later, which is the worse case.
-                Some(Remedy::ReplaceLinks | Remedy::CloseLinks(_)) => {}
+                Some(_) => {}
                 None => return,
             }
         }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use easypeers_proto::PeerId;
 
 use crate::election::{Action, Election, Facts, rank};
+use crate::liveness::Event;
 use crate::liveness::deadlines::LEASE_MARGIN;
 use crate::peer::callers::Waiter;
 use crate::peer::{Answer, Call, Encoded, Failure, Output, Peer};
@@ -267,10 +268,10 @@ impl Peer {
     pub(in crate::peer) fn resynchronize(&mut self, reason: ResyncReason) {
         self.out
             .push_back(Output::Explain(Explanation::Resync(reason)));
+        self.tell_liveness(Event::Resynchronized);
         let room = &mut self.room;
         room.election.begin_round(self.now.mono, reason);
         self.members.go_out();
-        self.liveness.watch.on_resynchronize();
         room.exchange.catch_up();
         let mut documents = room.documents.lock();
         if documents.is_for(room.generation) {
