@@ -134,6 +134,10 @@ struct Inner {
     opening: tokio::sync::Mutex<()>,
 }
 
+/// Identifies the way between two hosts. A connection does not survive a change of its route.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Route([(u32, u32); 2]);
+
 /// A machine on the simulated network.
 #[derive(Debug, Clone)]
 pub(crate) struct Host(Arc<Inner>);
@@ -252,6 +256,13 @@ impl Host {
     /// Ends all connections to the tracker, as a proxy does. Bytes in flight are lost.
     pub(crate) fn cut_websockets(&self) {
         self.change(|conditions| conditions.cuts += 1);
+    }
+
+    /// The direct route to another host, or the one through the tracker, if it carries packets now.
+    pub(crate) fn route_to(&self, other: &Self, is_direct: bool) -> Option<Route> {
+        let ends = [self, other].map(Self::conditions);
+        let route = Route(ends.map(|end| (end.address, end.cuts * u32::from(!is_direct))));
+        (Path::new(&[self, other], is_direct).is_carrying()).then_some(route)
     }
 
     fn conditions(&self) -> Conditions {

@@ -48,7 +48,7 @@ pub(crate) use clock::next_throttled_tick;
 pub(crate) use clock::{time_of_write, wall_ms};
 pub(crate) use host::Host;
 #[cfg(test)]
-pub(crate) use host::{Line, Stack, Udp};
+pub(crate) use host::{Line, Route, Stack, Udp};
 pub(crate) use process::Process;
 #[cfg(test)]
 pub(crate) use real_tracker::RealTracker;

@@ -4,6 +4,7 @@
 //! A test can suspend, resume or kill the process, or hide it like a background browser tab.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -12,6 +13,9 @@ use std::task::{Poll, Waker};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::task::AbortHandle;
+use tokio::time::Instant;
+
+use crate::PeerId;
 
 thread_local! {
     /// The process whose future is being polled.
@@ -26,6 +30,8 @@ struct State {
     /// The tasks that were woken while the process was stopped.
     waiting: Vec<Waker>,
     tasks: Vec<AbortHandle>,
+    /// When a frame of each neighbour last arrived.
+    heard: BTreeMap<PeerId, Instant>,
 }
 
 #[derive(Debug, Clone)]
@@ -56,6 +62,7 @@ impl Process {
             is_stopped: false,
             waiting: Vec::new(),
             tasks: Vec::new(),
+            heard: BTreeMap::new(),
         };
         Self {
             state: Arc::new(Mutex::new(state)),
@@ -77,6 +84,17 @@ impl Process {
     #[cfg(test)]
     pub(crate) fn set_clock(&self, ahead_ms: i64) {
         self.clock_ahead_ms.store(ahead_ms, Ordering::Relaxed);
+    }
+
+    /// Notes that the peer of the current process has read a frame of this neighbour.
+    pub(crate) fn note_frame(from: Option<PeerId>) {
+        if let Some((process, from)) = Self::current().zip(from) {
+            process.state().heard.insert(from, Instant::now());
+        }
+    }
+
+    pub(crate) fn heard_at(&self, from: PeerId) -> Option<Instant> {
+        self.state().heard.get(&from).copied()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

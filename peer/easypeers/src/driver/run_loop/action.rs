@@ -33,6 +33,10 @@ impl Membership {
                 {
                     self.successors.on_extra(*link, extra);
                 }
+                #[cfg(all(test, not(target_family = "wasm")))]
+                if let Input::Frame { link, .. } = &input {
+                    crate::simulation::Process::note_frame(self.peer.mesh().up_peer(*link));
+                }
                 self.tell_mesh(input);
             }
             Action::Bridge(body) => self.peer.publish(self.clock.both(), Kind::Bridged, &body),

@@ -1,26 +1,20 @@
 //! The cases in which physics does not allow a promise to be kept. This is the only list of them.
-//! The guide "When a member is away" repeats the common ones, and `docs/internals/liveness.md` the
-//! rare ones. A test keeps the three in step.
+//! The guide "When a member is away" names the same three, and a test keeps both in step.
+//!
+//! An excuse for two hosts, a displaced host or a `leave` needs both a mishap that explains it and
+//! a loss of contact that [`Contact`] has measured. A mishap that cut nobody off excuses nothing,
+//! and neither does a peer that loses contact without a reason.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::super::{ms, seconds};
+use super::contact::Contact;
 use super::scenario::{Kind, Mishap, Network, Page, Setting, Setup, Sockets};
 
 /// The name of each exception in the guide.
 const NAMES: [&str; 3] = ["A split", "A crash", "An outage of your own"];
-
-/// The name of each exception that only the internals describe, and the words with which they do.
-const RARE: [(&str, &str); 3] = [
-    ("A slow network", "The return is slow"),
-    (
-        "A change of network",
-        "A change of network counts as an outage",
-    ),
-    ("An interrupted return", "If an author freezes in that time"),
-];
 
 /// How long a hidden page may be away without a `leave`.
 const MAX_UNNOTICED_ABSENCE: Duration = seconds(10);
@@ -37,16 +31,44 @@ const RETURN_TIME: Duration = seconds(2);
 /// How long two parts of a room may take to find each other, on a fast network.
 const MEETING_TIME: Duration = seconds(10);
 
-/// What the checks know about the mishaps.
+/// How long two parts may take to agree on a host once a link connects them, on a fast network.
+const AGREEMENT_TIME: Duration = seconds(2);
+
+/// How long a member looks for a link before it goes on alone.
+const MAX_RETURN_TIME: Duration = seconds(12);
+
+/// No silence that is shorter costs a member its place or its role. It is the time after which a
+/// crash is noticed, less the latency of the last frames.
+const MIN_OUTAGE: Duration = ms(1500);
+
+/// How long a `leave` may be on its way when the contact is back, on a fast network.
+const REPORT_TIME: Duration = seconds(5);
+
+/// What the checks know about the mishaps, and about their effects.
 pub(super) struct Exceptions {
     pub(super) setup: Setup,
     pub(super) mishaps: Vec<Mishap>,
     /// The time from which the mishaps count their milliseconds.
     pub(super) origin: Instant,
+    pub(super) contact: Contact,
 }
 
 impl Exceptions {
-    /// **A slow network** makes everything take longer that needs round trips.
+    pub(super) fn new(setup: Setup, mishaps: Vec<Mishap>, origin: Instant) -> Self {
+        Self {
+            setup,
+            mishaps,
+            origin,
+            contact: Contact::default(),
+        }
+    }
+
+    /// The span that ends at `time`, and has this length on a fast network.
+    fn before(&self, time: Instant, length: Duration) -> (Instant, Instant) {
+        (time - self.stretched(length), time)
+    }
+
+    /// A slow network makes everything take longer that needs round trips.
     pub(super) fn stretched(&self, time: Duration) -> Duration {
         match self.setup.network {
             Network::Fast => time,
@@ -82,7 +104,7 @@ impl Exceptions {
     }
 
     /// Whether a mishap has stopped this member or cut it off at any time since `since`.
-    pub(super) fn was_disturbed(&self, member: usize, since: Instant) -> bool {
+    fn was_disturbed(&self, member: usize, since: Instant) -> bool {
         let mishaps = self.recent(Instant::now(), since.elapsed() + seconds(3));
         let mut own = mishaps.filter(|mishap| mishap.victims.contains(&member));
         own.any(|mishap| mishap.stops() || mishap.cuts_off() || self.is_outage(mishap))
@@ -105,6 +127,10 @@ impl Exceptions {
     /// holds for two members that have each had the room to themselves.
     pub(super) fn are_split(&self, first: usize, second: usize) -> bool {
         let now = Instant::now();
+        let span = self.before(now, AGREEMENT_TIME);
+        if self.contact.apart([first, second], span).is_none() {
+            return false;
+        }
         let separates = |mishap: &Mishap| {
             // A single member that is offline steps down in time, unless the others were in
             // trouble.
@@ -133,12 +159,14 @@ impl Exceptions {
     }
 
     /// With a round trip of 1.5 s, or after a few lost packets in a row, a member may need so long
-    /// for a link that it goes on alone.
+    /// for a link that it goes on alone. That counts only if it has really run that long without
+    /// one.
     fn returns_slowly(&self, member: usize, time: Instant) -> bool {
         matches!(self.setup.network, Network::Distant | Network::Lossy)
             && self
                 .recent_of(member, time)
                 .any(|mishap| mishap.stops() || mishap.cuts_off())
+            && self.contact.alone(member, self.before(time, MEETING_TIME)) >= Some(MAX_RETURN_TIME)
     }
 
     /// **An outage of your own.** A member that runs but reaches nobody cannot tell who has left.
@@ -162,7 +190,7 @@ impl Exceptions {
     /// Whether the other members have been away together, and have left this one with nobody to
     /// reach. As the host it steps down then, and any member may be the next. The host of a pair
     /// does so only if it has a timeout, has lost its tracker too, or waits long for a new link.
-    pub(super) fn was_left_alone(&self, member: usize) -> bool {
+    fn was_left_alone(&self, member: usize) -> bool {
         let mut others = (0..self.setup.members).filter(|other| *other != member);
         let loses_tracker = |mishap: &Mishap| match mishap.kind {
             Kind::CutSockets | Kind::NewNetwork { .. } => mishap.victims.contains(&member),
@@ -175,10 +203,29 @@ impl Exceptions {
         steps_down && others.all(|other| self.is_returning(other))
     }
 
-    /// **A change of network** is an outage if it lasts longer than a member gets to refute its
-    /// crash. It is one too if the old sockets stay open, unless the neighbours can help over the
-    /// fallback.
+    /// Whether a host that last acted at `time` may have lost its role to a member that returns. It
+    /// cannot tell the silence of all other members from an outage of its own.
+    pub(super) fn may_be_displaced(&self, host: usize, time: Instant) -> bool {
+        let was_alone = self.contact.alone(host, (time, Instant::now())) >= Some(MIN_OUTAGE);
+        self.was_disturbed(host, time)
+            || was_alone && (self.was_left_alone(host) || self.has_own_outage(host, Instant::now()))
+    }
+
+    /// Whether a change of network has left its victim without a working link for long enough to
+    /// count as an outage.
     fn is_outage(&self, mishap: &Mishap) -> bool {
+        let end = self.origin + ms(mishap.end_ms());
+        let span = (
+            end,
+            Instant::now().min(end + self.stretched(AFTERMATH + MEETING_TIME)),
+        );
+        let was_alone = |victim: &usize| self.contact.alone(*victim, span) >= Some(MIN_OUTAGE);
+        self.may_cause_outage(mishap) && mishap.victims.iter().any(was_alone)
+    }
+
+    /// A change of network may last longer than a member gets to refute its crash. It does if the
+    /// old sockets stay open, unless the neighbours can help over the fallback.
+    fn may_cause_outage(&self, mishap: &Mishap) -> bool {
         let is_slow = self.setup.network != Network::Fast;
         let has_restart = (self.mishaps.iter()).any(|other| other.kind == Kind::TrackerRestart);
         let is_tight = is_slow || has_restart || self.setup.host_timeout_ms.is_some();
@@ -199,7 +246,7 @@ impl Exceptions {
         self.mishaps.iter().any(|mishap| self.is_outage(mishap))
     }
 
-    /// **An interrupted return.** A page that freezes before it has links again after its last
+    /// A page that freezes before it has links again after its last
     /// mishap cannot say that it is hidden, and the room sees one long absence.
     fn interrupts_return(&self, member: usize, mishap: &Mishap) -> bool {
         let earlier = self.recent(self.origin + ms(mishap.at_ms), RETURN_TIME);
@@ -221,12 +268,13 @@ impl Exceptions {
 
     /// On the fallback, a member has three neighbours. If all of them are away together, it needs a
     /// new link to refute a report, which takes too long with a round trip of 1.5 s.
-    fn may_lack_neighbors(&self, time: Instant) -> bool {
+    fn may_lack_neighbors(&self, member: usize, time: Instant) -> bool {
         let recent = self.recent(time, RETURN_TIME);
         let absences = recent.filter(|mishap| mishap.stops() || mishap.cuts_off());
         self.setup.network == Network::Distant
             && self.setup.setting == Setting::Fallback
             && absences.count() >= 3
+            && self.contact.alone(member, self.before(time, REPORT_TIME)) >= Some(MIN_OUTAGE)
     }
 
     /// Whether every other member has a mishap when this one begins, or has only just had one. A
@@ -239,10 +287,19 @@ impl Exceptions {
         })
     }
 
-    /// Whether a `leave` of this member is right, because it has been silent for too long.
+    /// Whether `observer` may have a `leave` for `member` at this time.
+    pub(super) fn may_drop(&self, observer: usize, member: usize, time: Instant) -> bool {
+        let apart = (self.contact).apart([observer, member], self.before(time, REPORT_TIME));
+        let says_goodbye = (self.recent_of(member, time)).any(|mishap| mishap.kind == Kind::Back);
+        self.are_estranged(observer, member, time)
+            || (apart >= Some(MIN_OUTAGE) || says_goodbye)
+                && (self.may_leave(member, time) || self.has_own_outage(observer, time))
+    }
+
+    /// Whether a mishap explains why this member has been silent for too long.
     pub(super) fn may_leave(&self, member: usize, time: Instant) -> bool {
         self.has_own_outage(member, time) && self.is_returning(member)
-            || self.may_lack_neighbors(time)
+            || self.may_lack_neighbors(member, time)
             || self
                 .recent_of(member, time)
                 .any(|mishap| match mishap.kind {
@@ -305,7 +362,7 @@ impl Exceptions {
     }
 
     /// Whether one of these members has recently blocked the other.
-    pub(super) fn are_estranged(&self, first: usize, second: usize, time: Instant) -> bool {
+    fn are_estranged(&self, first: usize, second: usize, time: Instant) -> bool {
         let mut blocks = self.blocks(first, second).chain(self.blocks(second, first));
         blocks.any(|(start, end)| (start..=end + self.stretched(AFTERMATH)).contains(&time))
     }
@@ -323,15 +380,7 @@ fn the_guide_names_every_exception() {
         .filter_map(|line| line.strip_prefix("- **")?.split_once("**"));
     let names: Vec<_> = names.map(|(name, _)| name.trim_end_matches('.')).collect();
     assert_eq!(names, NAMES);
-    let internals = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../docs/internals/liveness.md"
-    );
-    let internals = std::fs::read_to_string(internals).unwrap();
-    for (name, words) in RARE {
-        assert!(internals.contains(words), "{name}");
-    }
-    for name in NAMES.into_iter().chain(RARE.map(|(name, _)| name)) {
+    for name in NAMES {
         assert!(include_str!("exceptions.rs").contains(&format!("/// **{name}")));
     }
 }

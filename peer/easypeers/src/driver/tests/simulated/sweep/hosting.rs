@@ -89,6 +89,33 @@ fn a_host_with_a_timeout_keeps_its_role_while_the_tracker_restarts_and_guests_fr
     }
 }
 
+/// The bytes that a member of an idle room sends on its links each second.
+fn idle_bytes(setup: Setup) -> u64 {
+    simulate(|| async {
+        let room = Room::open(Setup { age: 60, ..setup }).await;
+        let sent = || (room.devices.iter()).map(|device| device.peer.stats().bytes_sent);
+        let before: u64 = sent().sum();
+        sleep(seconds(120)).await;
+        (sent().sum::<u64>() - before) / 120 / setup.members as u64
+    })
+}
+
+/// A lease that ends before a crash is noticed needs heartbeats, which is why it is only an option.
+#[test]
+#[ignore = "slow"]
+fn only_a_host_with_a_timeout_pays_for_heartbeats() {
+    for members in [2, 20] {
+        let [plain, leased] = [None, Some(2000)].map(|host_timeout_ms| {
+            idle_bytes(Setup {
+                host_timeout_ms,
+                ..Setup::new(members)
+            })
+        });
+        println!("{members} members: {plain} bytes a second each, and {leased} with a timeout");
+        assert!(plain > 0 && plain * 11 / 10 < leased);
+    }
+}
+
 #[test]
 fn a_host_timeout_below_two_seconds_is_refused() {
     simulate(|| async {

@@ -5,6 +5,7 @@
 //!
 //! - `scenario`, `room`, `activity` and `play` describe, build and run a scenario.
 //! - `promises` says what must never happen, and `exceptions` lists where physics allows it.
+//!   `contact` measures who could really reach whom.
 //! - `durations` tries each mishap for each duration. `search` draws overlapping mishaps at random.
 //! - `phones`, `examples` and `hosting` have chosen scenarios.
 //!
@@ -12,6 +13,7 @@
 //! and `SCENARIO_LOG=1` adds the logs of the peers and the tracker to that.
 
 mod activity;
+mod contact;
 mod durations;
 mod examples;
 mod exceptions;

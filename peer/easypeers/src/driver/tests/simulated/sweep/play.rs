@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::super::{ms, seconds};
 use super::activity::{self, Activity};
 use super::exceptions::Exceptions;
-use super::promises::{Promise, Promises};
+use super::promises::{Excused, Promise, Promises};
 use super::room::{Device, Room};
 use super::scenario::{Kind, Mishap, Pace, Scenario, Sockets};
 use crate::simulation::Udp;
@@ -38,14 +38,6 @@ const PATIENCE: Duration = seconds(150);
 /// A room has not recovered as long as a line takes longer to reach everybody.
 const MAX_LINE_LATENCY: Duration = seconds(2);
 
-/// The latency that the later checks allow in a room of more than [`MAX_SMALL_ROOM`] members. Such
-/// a room may need this long when a link of its tree is replaced, because a member tells each
-/// neighbour only every 4 s what it has, and the gap may lie several links away.
-const MAX_REPAIRED_LINE_LATENCY: Duration = seconds(10);
-
-/// In a room of this size, every member has a link to every other one.
-const MAX_SMALL_ROOM: usize = 7;
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Outcome {
     /// The first violation of each promise.
@@ -66,6 +58,7 @@ pub(super) struct Outcome {
     pub(super) named_hosts: Vec<Vec<usize>>,
     /// Whether all files have arrived.
     pub(super) has_uploaded: bool,
+    pub(super) excused: Excused,
     pub(super) trace: String,
 }
 
@@ -234,11 +227,7 @@ impl Play {
                 tokio::spawn(self.room.devices[*number].say(line));
             }
             round += 1;
-            let limit = match recovery.is_some() && self.room.setup.members > MAX_SMALL_ROOM {
-                true => MAX_REPAIRED_LINE_LATENCY,
-                false => MAX_LINE_LATENCY,
-            };
-            let limit = Instant::now() + self.promises.exceptions.stretched(limit);
+            let limit = Instant::now() + self.promises.exceptions.stretched(MAX_LINE_LATENCY);
             let mut works =
                 |play: &Self| is_whole(play) && lines.iter().all(|line| play.room.has_read(line));
             self.wait(limit, &mut works).await;
@@ -311,16 +300,9 @@ pub(super) async fn play(scenario: &Scenario, know_mishaps: bool) -> Outcome {
         _ => None,
     });
     let origin = Instant::now() + ACTIVE_BEFORE.max(hidden_for.max().unwrap_or_default());
+    let known = Vec::from_iter(mishaps.iter().filter(|_| know_mishaps).cloned());
     let mut play = Play {
-        promises: Promises::new(Exceptions {
-            setup: room.setup,
-            mishaps: if know_mishaps {
-                mishaps.clone()
-            } else {
-                Vec::new()
-            },
-            origin,
-        }),
+        promises: Promises::new(Exceptions::new(room.setup, known, origin)),
         room,
         uploads: Vec::new(),
     };
@@ -399,6 +381,7 @@ pub(super) async fn play(scenario: &Scenario, know_mishaps: bool) -> Outcome {
         play.check_store().await;
     }
     Outcome {
+        excused: play.promises.excused,
         broken: play.promises.broken,
         recovery,
         answer,

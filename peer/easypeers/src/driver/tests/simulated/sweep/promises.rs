@@ -45,6 +45,7 @@ struct Watch {
     is_stopped: bool,
     is_acting: bool,
     was_host: Option<bool>,
+    is_host_since: Option<Instant>,
     /// The code and the number of links in the last status.
     last_status: Option<(&'static str, usize)>,
     /// Whether the member still had a link just before its status got its current code.
@@ -55,7 +56,18 @@ struct Watch {
     count: u64,
 }
 
+/// The seconds since the mishaps began, and those in which a check would have excused a violation
+/// among members that run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Excused {
+    pub(super) total: u64,
+    pub(super) two_hosts: u64,
+    pub(super) leave: u64,
+    pub(super) displacement: u64,
+}
+
 pub(super) struct Promises {
+    pub(super) excused: Excused,
     pub(super) exceptions: Exceptions,
     /// The first violation of each promise.
     pub(super) broken: BTreeMap<Promise, String>,
@@ -71,8 +83,9 @@ fn lasted(start: &mut Option<Instant>, holds: bool) -> Duration {
 }
 
 impl Promises {
-    pub(super) const fn new(exceptions: Exceptions) -> Self {
+    pub(super) fn new(exceptions: Exceptions) -> Self {
         Self {
+            excused: Excused::default(),
             exceptions,
             broken: BTreeMap::new(),
             watches: BTreeMap::new(),
@@ -89,6 +102,8 @@ impl Promises {
 
     /// Checks the promises that have to hold at every moment.
     pub(super) fn check(&mut self, room: &Room) {
+        self.exceptions.contact.observe(room);
+        self.count_excuses(room);
         self.check_hosts(room);
         for device in &room.devices {
             self.check_leaves(room, device);
@@ -105,10 +120,33 @@ impl Promises {
         }
     }
 
+    /// Notes once a second which excuses hold for the host and any other member that runs.
+    fn count_excuses(&mut self, room: &Room) {
+        let (now, exceptions) = (Instant::now(), &self.exceptions);
+        if now < exceptions.origin + seconds(self.excused.total) {
+            return;
+        }
+        let host = self.host.map_or(0, |(host, _)| host);
+        let runs = |member: &usize| !room.devices[*member].process.is_stopped();
+        let others = || {
+            (0..room.devices.len())
+                .filter(|other| *other != host && runs(&host))
+                .filter(runs)
+        };
+        let may_drop =
+            |other| exceptions.may_drop(host, other, now) || exceptions.may_drop(other, host, now);
+        let excused = &mut self.excused;
+        excused.total += 1;
+        excused.two_hosts += u64::from(others().any(|other| exceptions.are_split(host, other)));
+        excused.leave += u64::from(others().any(may_drop));
+        excused.displacement += u64::from(runs(&host) && exceptions.may_be_displaced(host, now));
+    }
+
     /// A member acts as the host if it runs requests, or if an application that follows the manual
     /// would run its game loop.
     fn check_hosts(&mut self, room: &Room) {
         let (mut acting, mut steady, mut serving) = (Vec::new(), Vec::new(), Vec::new());
+        let mut cut_off = Vec::new();
         for device in &room.devices {
             let watch = self.watches.entry(device.activity.run).or_default();
             let was_stopped = std::mem::replace(&mut watch.is_stopped, device.process.is_stopped());
@@ -119,6 +157,17 @@ impl Promises {
                 && !wakes_alone
                 && device.is_host()
                 && device.process.call(|| device.activity.state.is_current());
+            // Not even a split excuses a host that has lost all its guests without noticing.
+            let in_office = lasted(
+                &mut watch.is_host_since,
+                watch.is_stopped || device.is_host(),
+            );
+            let silence = self.exceptions.contact.silence(device.number);
+            if silence.is_some_and(|silence| silence < in_office)
+                && !device.peer.members().is_empty()
+            {
+                cut_off.push(device.number);
+            }
             let was_acting = std::mem::replace(&mut watch.is_acting, is_acting);
             acting.extend(is_acting.then_some(device.number));
             steady.extend((is_acting && was_acting).then_some(device.number));
@@ -130,7 +179,8 @@ impl Promises {
                 .iter()
                 .flat_map(|a| seconds.iter().map(move |b| (a, b)))
             {
-                if first != second && !self.exceptions.are_split(*first, *second) {
+                let is_cut_off = cut_off.contains(first) || cut_off.contains(second);
+                if first != second && (is_cut_off || !self.exceptions.are_split(*first, *second)) {
                     let what = format!("{first} and {second} both act as the host");
                     self.fail(room, Promise::OneHost, &what);
                 }
@@ -140,9 +190,7 @@ impl Promises {
         if let Some((old, at)) = self.host.replace((new, Instant::now()))
             && old != new
             && self.exceptions.is_returning(new)
-            && !self.exceptions.was_disturbed(old, at)
-            && !self.exceptions.was_left_alone(old)
-            && !self.exceptions.has_own_outage(old, Instant::now())
+            && !self.exceptions.may_be_displaced(old, at)
             && !self.exceptions.are_split(old, new)
         {
             self.fail(
@@ -159,11 +207,7 @@ impl Promises {
         let checked = std::mem::replace(&mut watch.checked_leaves, leaves.len());
         for (member, at) in &leaves[checked..] {
             let exceptions = &self.exceptions;
-            let is_right = |at| {
-                exceptions.may_leave(*member, at)
-                    || exceptions.has_own_outage(device.number, at)
-                    || exceptions.are_estranged(device.number, *member, at)
-            };
+            let is_right = |at| exceptions.may_drop(device.number, *member, at);
             if !is_right(*at) && !is_right(exceptions.possible_cause_time(device.number, *at)) {
                 let what = format!("{} has a leave for {member}", device.number);
                 self.fail(room, Promise::Presence, &what);
@@ -362,7 +406,7 @@ impl Promises {
 #[cfg(test)]
 mod tests {
     use super::super::super::until;
-    use super::super::play::play;
+    use super::super::play::{hit, play};
     use super::super::scenario::{Absence, Kind, Mishap, Setting, Setup};
     use super::super::simulate;
     use super::*;
@@ -397,13 +441,29 @@ mod tests {
                 ..Mishap::new(Kind::Away(Absence::APP_SWITCH), vec![1], 6000)
             });
             let origin = Instant::now();
-            let exceptions = Exceptions {
-                setup: scenario.room,
-                mishaps: scenario.mishaps,
-                origin,
-            };
+            let exceptions = Exceptions::new(scenario.room, scenario.mishaps, origin);
             assert_eq!(exceptions.may_leave(1, origin + seconds(8)), is_excused);
         }
+    }
+
+    #[test]
+    fn a_mishap_excuses_two_hosts_and_a_leave_only_while_members_are_really_apart() {
+        simulate(|| async {
+            let setup = Setup {
+                setting: Setting::WebRtcOnly,
+                ..Setup::new(2)
+            };
+            let room = Room::open(setup).await;
+            let mishaps = setup.with(Kind::Partition, 0, 60_000).mishaps;
+            let mut exceptions = Exceptions::new(setup, mishaps, Instant::now());
+            for is_real in [false, true] {
+                hit(&room, 0, Kind::Partition, 1, is_real);
+                exceptions.contact.observe(&room);
+                tokio::time::sleep(seconds(3)).await;
+                assert_eq!(exceptions.are_split(0, 1), is_real);
+                assert_eq!(exceptions.may_drop(0, 1, Instant::now()), is_real);
+            }
+        });
     }
 
     /// Lets `misbehave` act in a room of two, whose guest counts as just returned.
@@ -411,11 +471,11 @@ mod tests {
         simulate(|| async {
             let scenario = Setup::new(2).with(Kind::Freeze, 1, 0);
             let room = Room::open(scenario.room).await;
-            let mut promises = Promises::new(Exceptions {
-                setup: scenario.room,
-                mishaps: scenario.mishaps,
-                origin: Instant::now(),
-            });
+            let mut promises = Promises::new(Exceptions::new(
+                scenario.room,
+                scenario.mishaps,
+                Instant::now(),
+            ));
             promises.check(&room);
             misbehave(&room, &mut promises).await;
             promises.check(&room);

@@ -155,6 +155,7 @@ pub(super) struct Room {
     /// The earlier runs of the members that have crashed, or have returned by Back.
     pub(super) crashed: Vec<Device>,
     identities: Vec<Arc<Identity>>,
+    addresses: Vec<PeerId>,
     random: Mutex<StdRng>,
     pub(super) trace: Trace,
 }
@@ -182,7 +183,11 @@ impl Room {
         };
         let trackers: Vec<_> = (0..=usize::from(is_cluster)).map(start).collect();
         let identities = (0..setup.members).map(|_| Identity::from_seed(&random.random()));
-        let identities = identities.map(Arc::new).collect();
+        let identities: Vec<_> = identities.map(Arc::new).collect();
+        let address = |identity: &Arc<Identity>| match setup.access {
+            Access::Pass => identity.in_room(&InfoHash::of_topic(TOPIC)).address(),
+            _ => identity.address(),
+        };
         // This starts the wall clock. Beacons follow its minutes, so rooms begin at different
         // seconds.
         drop(trackers[0].host(Line::default()));
@@ -193,6 +198,7 @@ impl Room {
             store,
             devices: Vec::new(),
             crashed: Vec::new(),
+            addresses: identities.iter().map(address).collect(),
             identities,
             random: Mutex::new(random),
             trace: Trace {
@@ -304,11 +310,7 @@ impl Room {
 
     /// Returns a function that gives the number of the member with an address.
     pub(super) fn numbers(&self) -> impl Fn(PeerId) -> usize + use<> {
-        let address = |identity: &Arc<Identity>| match self.setup.access {
-            Access::Pass => identity.in_room(&InfoHash::of_topic(TOPIC)).address(),
-            _ => identity.address(),
-        };
-        let addresses: Vec<_> = self.identities.iter().map(address).collect();
+        let addresses = self.addresses.clone();
         move |address| {
             addresses
                 .iter()

@@ -7,7 +7,8 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
-use super::promises::Promise;
+use super::play::Outcome;
+use super::promises::{Excused, Promise};
 use super::scenario::{
     Absence, Access, Kind, Mishap, Network, Pace, Page, Scenario, Setting, Setup, Sockets,
 };
@@ -214,24 +215,42 @@ fn shrink(mut scenario: Scenario, fails: impl Fn(&Scenario) -> bool) -> Scenario
     scenario
 }
 
+/// Prints the share of the time in which each check was excused.
+fn print_shares(runs: &[Excused]) {
+    let sum = |part: fn(&Excused) -> u64| runs.iter().map(part).sum::<u64>() as f64;
+    let share = |part| 100.0 * sum(part) / sum(|run| run.total);
+    println!(
+        "excused: two hosts {:.1} % of the time, a leave {:.1} %, a displaced host {:.1} %",
+        share(|run| run.two_hosts),
+        share(|run| run.leave),
+        share(|run| run.displacement),
+    );
+}
+
 #[test]
 #[ignore = "slow"]
 fn random_mishaps_break_no_promise() {
     let count = variable("SEARCH", 80);
     let first = variable("TEST_SEED", 1) * 1_000_000;
-    let mut failures = in_parallel(first..first + count, |seed| {
-        let broken = run(&draw(seed)).broken;
+    let results = in_parallel(first..first + count, |seed| {
+        let Outcome {
+            broken, excused, ..
+        } = run(&draw(seed));
         if !broken.is_empty() {
             let json = serde_json::to_string(&draw(seed)).unwrap();
             println!("seed {seed}: {:?} {json}", broken.values());
         }
-        broken.keys().next().map(|promise| (seed, *promise))
+        (
+            broken.keys().next().map(|promise| (seed, *promise)),
+            excused,
+        )
     });
-    failures.retain(Option::is_some);
+    let (failures, excused): (Vec<_>, Vec<_>) = results.into_iter().unzip();
+    print_shares(&excused);
+    let mut failures: Vec<_> = failures.into_iter().flatten().collect();
     failures.sort_unstable();
     let shown = failures
         .iter()
-        .flatten()
         .take(variable("SEARCH_SHOW", MAX_SHOWN_FAILURES) as usize);
     let complaints = in_parallel(shown, |(seed, promise)| {
         let scenario = shrink(draw(*seed), |other| run(other).broken.contains_key(promise));
