@@ -107,6 +107,12 @@ impl Broadcast {
             born_ms: our_time(clocks, neighbors, link, way.born_ms),
             is_fetched: context.asked,
         };
+        if !way.is_fetched
+            && way.born_ms.saturating_add(ms(MAX_DELAY)) < clocks.wall_ms
+            && let Some(outlet) = self.outlets.get_mut(&link)
+        {
+            outlet.backlog_until = now + MAX_DELAY * 2;
+        }
         let arrival = Arrival { link, way, message };
         // A bridged message shows only the route to its bridge, and nobody replies to a beacon.
         if !matches!(headline.kind, Kind::Bridged | Kind::Beacon) {
@@ -353,8 +359,12 @@ impl Broadcast {
         let their_time = neighbors.wall_ms_at(now, link);
         let is_at_fault = match refusal {
             // Only the author is to blame. A neighbour that forwards its messages may have received
-            // them at a legal rate.
-            Refusal::OverRate => neighbors.up_peer(link) == Some(message.origin),
+            // them at a legal rate. What we refuse of a backlog is fetched afterwards.
+            Refusal::OverRate => {
+                neighbors.up_peer(link) == Some(message.origin)
+                    && (self.outlets.get(&link))
+                        .is_none_or(|outlet| now.mono >= outlet.backlog_until)
+            }
             // The timestamp is acceptable by the neighbour's clock, so it was right to forward the
             // message.
             Refusal::OtherTime

@@ -531,6 +531,10 @@ impl Broadcast {
         });
     }
 
+    pub(crate) fn on_author_back(&mut self, author: PeerId) {
+        self.large.on_author_back(author);
+    }
+
     /// Whether the application still waits for a message of this log, which ends with this number.
     pub(crate) fn has_more_of(&self, id: LogId, end: u64) -> bool {
         self.logs.get(id).map_or(0, |log| log.have.max(log.excused)) < end || self.inbox.holds(id)

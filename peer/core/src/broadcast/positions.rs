@@ -47,6 +47,8 @@ pub(super) struct Outlet {
     pub(super) shunned_until: Mono,
     /// When a message that we had asked for last arrived.
     pub(super) served_at: Mono,
+    /// Until this time, the link delivers messages that have piled up, faster than they were sent.
+    pub(super) backlog_until: Mono,
     pub(super) wants: TokenBucket,
 }
 
@@ -78,6 +80,7 @@ impl Broadcast {
             hearsay: 0,
             shunned_until: Mono::ZERO,
             served_at: Mono::ZERO,
+            backlog_until: Mono::ZERO,
             wants: TokenBucket::full(now, WANT_RATE),
         };
         self.outlets.insert(link, outlet);

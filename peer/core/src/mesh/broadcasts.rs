@@ -159,6 +159,9 @@ impl Mesh {
         }
         if let Some(epoch) = new {
             let id = LogId::new(member, epoch, true);
+            if old.is_none() {
+                self.broadcast.on_author_back(member);
+            }
             self.broadcast.show(now, &self.neighbors, id);
             self.route_broadcasts(now);
             self.due = self.deadline();

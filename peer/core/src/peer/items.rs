@@ -277,12 +277,6 @@ impl Peer {
                 self.show(record, around);
             }
             members::Output::Leave(record) => {
-                // Without a tracker, it may be this peer that is cut off.
-                if self.room.election.count.others.is_some()
-                    && self.members.is_lost(record.address())
-                {
-                    self.mesh.on_author_gone(record.address());
-                }
                 // If we have no link, the member cannot have said goodbye. We have merely lost
                 // contact with it.
                 let is_linked = self.mesh.neighbors().next().is_some();

@@ -82,6 +82,10 @@ impl Peer {
 
     fn report_leave(&mut self, member: PeerId) {
         self.presence.leaving.remove(&member);
+        // Without a tracker, it may be this peer that is cut off.
+        if self.room.election.count.others.is_some() && self.members.is_lost(member) {
+            self.mesh.on_author_gone(member);
+        }
         self.seen.on_leave(member);
         self.set_run(member, None);
         self.out.push_back(Output::Unlisted(member));

@@ -376,7 +376,8 @@ impl Report {
     pub(super) fn write_view(&mut self, snapshot: Snapshot) {
         let lost = snapshot.mesh.lost.saturating_sub(self.lost);
         self.lost = snapshot.mesh.lost;
-        self.count(Count::Dropped(lost));
+        // The mesh has reported those of them that the application was waiting for.
+        self.stats.dropped += lost;
         self.view_due = None;
         let stats = self.stats(&snapshot);
         let mut view = self.view.write().unwrap_or_else(PoisonError::into_inner);
@@ -503,7 +504,7 @@ mod tests {
         assert!(report.deadline().is_some());
         assert_eq!(events.recv().now_or_never(), None);
         report.write_view(snapshot());
-        assert_eq!(events.recv().await, Some(Event::Lagged(4)));
+        assert_eq!(events.recv().await, Some(Event::Lagged(3)));
         assert_eq!(report.deadline(), None);
     }
 

@@ -344,6 +344,12 @@ impl LargeMessages {
         }
     }
 
+    pub(super) fn on_author_back(&mut self, author: PeerId) {
+        for held in self.held.incomplete.values_mut() {
+            held.is_orphan &= held.message.origin != author;
+        }
+    }
+
     /// Whether we have this message, or are about to fetch it.
     pub(super) fn has(&self, id: &MessageId) -> bool {
         let is_same = |held: &LargeMessage| held.message.id == *id;

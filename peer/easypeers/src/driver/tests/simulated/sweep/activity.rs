@@ -1,6 +1,7 @@
 //! The application that every member runs. It broadcasts numbers and positions, writes to a shared
 //! state, and asks the host to raise a counter.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::ready;
@@ -33,6 +34,8 @@ pub(super) struct Record {
     pub(super) position: Option<u32>,
     /// The last position that has arrived from each run.
     pub(super) positions: BTreeMap<u64, u32>,
+    /// How often a position has come again, as it does when its author joins again.
+    pub(super) repeated_positions: usize,
     /// A value that has arrived with the wrong user or right to write, or after a newer position.
     pub(super) wrong: Option<Name>,
     /// The last value that this member has written to its own key.
@@ -91,8 +94,10 @@ impl Activity {
             while let Some(message) = positions.next().await {
                 let Ok(message) = message else { continue };
                 let (mut record, (run, number)) = (received.lock().unwrap(), message.value);
-                if record.positions.insert(run, number) >= Some(number) {
-                    record.wrong = Some(message.value);
+                match record.positions.insert(run, number).cmp(&Some(number)) {
+                    Ordering::Less => {}
+                    Ordering::Equal => record.repeated_positions += 1,
+                    Ordering::Greater => record.wrong = Some(message.value),
                 }
             }
         });

@@ -364,6 +364,10 @@ impl Promises {
             let record = reader.activity.record();
             (record.received.clone(), record.wrong)
         };
+        if reader.activity.record().repeated_positions > reader.seen().leaves.len() {
+            let what = format!("{} reads a position twice", reader.number);
+            self.fail(room, Promise::Delivery, &what);
+        }
         if let Some(name) = wrong {
             let what = format!(
                 "{} reads {name:?} with a wrong user, or too late",
