@@ -61,6 +61,7 @@ pub mod routing;
 pub mod schedule;
 pub mod session;
 pub mod signal;
+mod sort;
 pub mod state;
 mod stretch;
 #[cfg(any(test, fuzzing))]

@@ -61,6 +61,12 @@ impl Delivery {
     }
 }
 
+/// Adds a message to a list that is in the order of the logical clocks.
+fn insert_by_clock(list: &mut Vec<Delivery>, new: Delivery) {
+    let at = list.partition_point(|other| other.message.clock_ms() <= new.message.clock_ms());
+    list.insert(at, new);
+}
+
 #[derive(Debug)]
 struct Merge {
     began: Mono,
@@ -119,14 +125,15 @@ impl Inbox {
             while (lane.front())
                 .is_some_and(|first| first.is_complete() && log.has_predecessor_of(&first.message))
             {
-                ready.extend(lane.pop_front());
+                if let Some(first) = lane.pop_front() {
+                    insert_by_clock(&mut ready, first);
+                }
             }
         }
         if ready.is_empty() {
             return;
         }
         self.lanes.retain(|_, lane| !lane.is_empty());
-        ready.sort_by_key(|delivery| delivery.message.clock_ms());
         for delivery in ready {
             self.bytes = self.bytes.saturating_sub(delivery.weight());
             self.deliver(now, id, delivery, out);
@@ -141,7 +148,7 @@ impl Inbox {
                     .logs
                     .extend(Some(id).filter(|id| !merge.logs.contains(id)));
                 self.bytes = self.bytes.saturating_add(new.weight());
-                merge.held.push(new);
+                insert_by_clock(&mut merge.held, new);
             }
             _ => out.push(Output::Deliver(new)),
         }
@@ -192,8 +199,7 @@ impl Inbox {
     /// Ends the merge if it is due by this time, or holds too much.
     pub(super) fn end_merge(&mut self, until: Mono, out: &mut Vec<Output>) {
         let is_due = self.end() <= Some(until) || self.bytes > MAX_BYTES;
-        if let Some(Merge { mut held, .. }) = self.merge.take_if(|_| is_due) {
-            held.sort_by_key(|delivery| delivery.message.clock_ms());
+        if let Some(Merge { held, .. }) = self.merge.take_if(|_| is_due) {
             let bytes = held.iter().map(Delivery::weight).sum();
             self.bytes = self.bytes.saturating_sub(bytes);
             out.extend(held.into_iter().map(Output::Deliver));

@@ -17,6 +17,7 @@ use super::link::{records_per_frame, send_members};
 use super::{Members, Output};
 use crate::liveness::Status;
 use crate::mesh::LinkId;
+use crate::sort::sort;
 use crate::time::Mono;
 
 /// The delay from a change of the list until we send its digest, and the time between two of our
@@ -110,7 +111,7 @@ impl Members {
         {
             link.flush(from, &mut self.out);
         }
-        theirs.fingerprints.sort_unstable();
+        sort(&mut theirs.fingerprints);
         let alive = self
             .list
             .listed()

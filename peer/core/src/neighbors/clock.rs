@@ -1,6 +1,7 @@
 //! Compares our wall clock with those of the neighbours. Members refuse messages whose timestamp is
 //! off by more than five minutes, so the application must be told if our clock is wrong.
 
+use crate::sort::sort;
 use crate::time::{Now, ms};
 
 /// How far our clock may differ from our neighbours' before we report that.
@@ -64,7 +65,7 @@ pub(crate) fn difference(ours: u64, theirs: u64) -> i64 {
 /// The median. For an even count, it is the middle value that is closer to zero, so that one of two
 /// neighbours cannot make our clock look wrong.
 fn median(mut values: Vec<i64>) -> Option<i64> {
-    values.sort_unstable();
+    sort(&mut values);
     let middle = [values.len().checked_sub(1)? / 2, values.len() / 2];
     middle
         .into_iter()

@@ -53,6 +53,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::random::Random;
 use crate::rate::{Rate, TokenBucket};
+use crate::sort::sort;
 use crate::time::Mono;
 use crate::tracker::TrackerId;
 use answers::Answers;
@@ -389,7 +390,7 @@ impl Signal {
     fn expire(&mut self, now: Mono) {
         let mut overdue = self.attempts.overdue(now);
         overdue.extend(self.offers.overdue(now));
-        overdue.sort_unstable();
+        sort(&mut overdue);
         for attempt in overdue {
             self.fail(now, attempt);
             self.out.push_back(Output::Drop { attempt });

@@ -58,6 +58,7 @@ use crate::election::rank::{self, Rank};
 use crate::map::Map;
 use crate::members::Members;
 use crate::mesh::{LinkId, Neighbor};
+use crate::sort::sort;
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 
@@ -685,7 +686,7 @@ fn fingerprints(body: &[u8]) -> Vec<u64> {
     for bytes in body.as_chunks().0 {
         known.push(u64::from_be_bytes(*bytes));
     }
-    known.sort_unstable();
+    sort(&mut known);
     known
 }
 

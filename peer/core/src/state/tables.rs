@@ -25,6 +25,7 @@ use sha1::{Digest, Sha1};
 use self::counters::Counter;
 pub(crate) use self::counters::Reach;
 use self::updates::{Author, Basis, Update};
+use crate::sort::sort;
 
 /// A map key that is not allowed, because assigning it to a JavaScript object would replace the
 /// object's prototype.
@@ -315,7 +316,7 @@ impl Tables {
                 order.push(entry.changed << 20 | at as u64);
             }
         }
-        order.sort_unstable();
+        sort(&mut order);
         let entry = |place: &u64| table.entries.get((place & 0xf_ffff) as usize);
         (order
             .iter()

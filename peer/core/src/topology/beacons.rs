@@ -17,6 +17,7 @@ use rand::RngExt;
 
 use crate::message::Signed;
 use crate::random::Random;
+use crate::sort::sort;
 use crate::time::{Mono, Now, ms};
 
 /// Length of a slot.
@@ -240,7 +241,9 @@ impl Beacons {
                     self.heard.push_back((slot, id));
                 }
             }
-            self.heard.make_contiguous().sort_unstable();
+            let mut heard = std::mem::take(&mut self.heard).into();
+            sort(&mut heard);
+            self.heard = heard.into();
             return Verdict::Unknown;
         }
         if ours().any(|beacon| theirs.contains(beacon)) {

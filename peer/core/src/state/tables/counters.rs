@@ -19,6 +19,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::wire::state::{MAX_SHARES, Share, Tally, Write};
 
 use super::{Change, Entry, Full, MAX_WRITE_TIME_AHEAD, Tables, fingerprint};
+use crate::sort::sort;
 
 /// A tally keeps this many shares, and more while they are recent, up to [`MAX_RECENT_SHARES`]. An
 /// author begins a new share once its old one has used up half of these margins.
@@ -125,7 +126,7 @@ impl Counter {
     /// Folds the shares that are no longer needed. The counter must have no drafts.
     fn fold(&mut self, wall_ms: u64) {
         let mut born: Vec<u64> = self.shares.iter().map(|(share, _)| share.born).collect();
-        born.sort_unstable();
+        sort(&mut born);
         let before = |kept: usize| {
             let at = born.len().checked_sub(kept);
             at.and_then(|at| born.get(at))
