@@ -253,6 +253,7 @@ var init_backlog = __esm({
     Backlog = class {
       #directs = new Queue();
       #broadcasts = new Queue();
+      #values = new Queue();
       #count = 0;
       /** The channels that have just got a listener, and whose backlog is yet to be delivered. `undefined` stands for plain messages. @type {Set<string | undefined>} */
       #opening = /* @__PURE__ */ new Set();
@@ -277,7 +278,8 @@ var init_backlog = __esm({
         this.#flush(arrival.name);
         if (this.#hasListener(arrival.name)) return this.#deliver(arrival);
         if (this.#unbuffered.has(arrival.name) || isComparison(arrival)) return;
-        const queue = arrival.direct ? this.#directs : this.#broadcasts;
+        if (arrival.key) this.forget(arrival.from, arrival.key);
+        const queue = arrival.key ? this.#values : arrival.direct ? this.#directs : this.#broadcasts;
         queue.add({ arrival, number: this.#count++, time: performance.now(), bytes: (arrival.data ?? arrival.message)?.length ?? 0 });
         this.#expire();
         const lost = this.#directs.trim(0);
@@ -300,21 +302,26 @@ var init_backlog = __esm({
         this.#missed.delete(name);
         for (const entry of this.#waitingFor(name)) this.#remove(entry);
       }
+      /** Drops a member's buffered value with this key, or all of them. @param {string} from @param {string} [key] */
+      forget(from, key) {
+        for (const entry of this.#values.entries) {
+          if (entry.arrival.from === from && (!key || entry.arrival.key === key)) this.#values.delete(entry);
+        }
+      }
       #expire() {
-        for (const { arrival: { name } } of this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS)) {
+        for (const { arrival: { name } } of [...this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS), ...this.#values.trim(0)]) {
           const missed = this.#missed.get(name) ?? 0;
           if (missed > 0 || this.#missed.size < MAX_COUNTED_CHANNELS) this.#missed.set(name, missed + 1);
         }
       }
       /** @param {string} [name] */
       #waitingFor(name) {
-        const waiting = [...this.#directs.entries, ...this.#broadcasts.entries].filter(({ arrival }) => arrival.name === name);
+        const waiting = [...this.#directs.entries, ...this.#broadcasts.entries, ...this.#values.entries].filter(({ arrival }) => arrival.name === name);
         return waiting.sort((one, other) => one.number - other.number);
       }
       /** @param {Entry} entry */
       #remove(entry) {
-        this.#directs.delete(entry);
-        this.#broadcasts.delete(entry);
+        for (const queue of [this.#directs, this.#broadcasts, this.#values]) queue.delete(entry);
       }
       /** Delivers the backlog of a channel that has just got a listener, for as long as it has one. @param {string} [name] */
       #flush(name) {
@@ -446,6 +453,7 @@ function keyOf(latest) {
 }
 function openChannel(name, outbox, backlog) {
   const listeners = new Listeners(["message", "error"], (event) => event === "message" && backlog.open(name));
+  const current = /* @__PURE__ */ new Map();
   const channel = {
     name,
     /** @param {string} event @param {Function} callback */
@@ -477,6 +485,7 @@ function openChannel(name, outbox, backlog) {
         }
       };
       return abortable(signal, () => {
+        if (to === void 0 && head.latest !== void 0) remember(head.latest, head, data);
         if (to === void 0) return outbox.broadcast(sender, data);
         if (Array.isArray(to)) return outbox.directToAll(sender, to.map((address) => hex("to", address)), data);
         return outbox.direct(sender, hex("to", to), data);
@@ -484,6 +493,15 @@ function openChannel(name, outbox, backlog) {
     }
   };
   Object.assign(channel, { addListener: channel.on, removeListener: channel.off });
+  function remember(key, head, data) {
+    current.delete(key);
+    if ((typeof data === "string" || ArrayBuffer.isView(data) ? data.length : data.size) > MAX_REPEATED_LENGTH) return;
+    const copy = ArrayBuffer.isView(data) ? new Uint8Array(data) : data;
+    current.set(key, () => outbox.broadcast({ lane: `#${name}`, start: (peer, data2) => peer.call("channelSend", head, data2) }, copy));
+    if (current.size > MAX_REPEATED_KEYS) current.delete(current.keys().next().value ?? key);
+  }
+  const repeat = () => current.forEach((send) => send().catch(() => {
+  }));
   function deliver(arrived) {
     const { from, meta, direct, canWrite = true, user, late, error } = arrived;
     if (!error) {
@@ -493,8 +511,9 @@ function openChannel(name, outbox, backlog) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`);
     }
   }
-  return { channel, listeners, deliver };
+  return { channel, listeners, deliver, repeat };
 }
+var MAX_REPEATED_KEYS, MAX_REPEATED_LENGTH;
 var init_channel = __esm({
   "peer/js/channel.js"() {
     init_abort();
@@ -504,6 +523,8 @@ var init_channel = __esm({
     init_listeners();
     init_values();
     init_warnings();
+    MAX_REPEATED_KEYS = 256;
+    MAX_REPEATED_LENGTH = 2 ** 14;
   }
 });
 
@@ -1395,31 +1416,6 @@ var init_files = __esm({
   }
 });
 
-// peer/js/duplicate-filter.js
-var IDS_PER_GENERATION, DuplicateFilter;
-var init_duplicate_filter = __esm({
-  "peer/js/duplicate-filter.js"() {
-    IDS_PER_GENERATION = 8192;
-    DuplicateFilter = class {
-      /** @type {Set<string>} */
-      #newer = /* @__PURE__ */ new Set();
-      /** @type {Set<string>} */
-      #older = /* @__PURE__ */ new Set();
-      /**
-       * Records the id of a message.
-       * @param {string} id
-       * @returns {boolean} whether the id is new
-       */
-      add(id) {
-        if (this.#newer.has(id) || this.#older.has(id)) return false;
-        if (this.#newer.size === IDS_PER_GENERATION) [this.#older, this.#newer] = [this.#newer, /* @__PURE__ */ new Set()];
-        this.#newer.add(id);
-        return true;
-      }
-    };
-  }
-});
-
 // peer/js/outbox.js
 var MAX_MESSAGE_BYTES, MAX_IN_FLIGHT_BYTES, ALWAYS_ACCEPTED_BYTES, MAX_INLINE_BROADCAST_BYTES, maxConcurrentReceivers, isContent, sizeOf, read, copyIfBytes, Outbox;
 var init_outbox = __esm({
@@ -1819,6 +1815,16 @@ function openState(name, peer, onOpen) {
     emitChanges();
     return value;
   }
+  function increment(key, by = 1) {
+    refuseNesting();
+    if (!Number.isSafeInteger(by)) throw invalid(`increment adds a whole number, not ${shown(by)}`);
+    const total = call("increment", text("a key", key), 0, String(by));
+    if (total === false) throw failure("closed", "the peer is closed");
+    missed.delete(key);
+    onWritten();
+    emitChanges();
+    return total;
+  }
   function isLoading() {
     const [current, isLoaded] = call("status");
     return !current && !isLoaded;
@@ -1843,6 +1849,7 @@ function openState(name, peer, onOpen) {
     get,
     set,
     update,
+    increment,
     /** @param {string} key */
     delete: (key) => write(key),
     async erase() {
@@ -2081,8 +2088,6 @@ function define(Peer2, defaultTracker) {
     #channels = /* @__PURE__ */ new Map();
     #states = /* @__PURE__ */ new Map();
     #files;
-    #heard = new DuplicateFilter();
-    #isBatchRepeated = false;
     #allow;
     #token;
     #pass;
@@ -2129,6 +2134,7 @@ function define(Peer2, defaultTracker) {
         if (login) this.#peer.call("resumeLogin", login);
         this.#documents.takeOver(old);
         for (const { takeOver } of this.#states.values()) takeOver(old);
+        for (const { repeat } of this.#channels.values()) repeat();
       },
       // A frozen tab may have missed members that went on without it. Safari freezes hidden tabs without an event.
       resume: () => this.#peer.call("resume"),
@@ -2217,10 +2223,11 @@ function define(Peer2, defaultTracker) {
         const offer = this.#files.offer(value);
         return isAllowed && this.#listeners.emit(this, name, offer) || offer.reject();
       }
-      if (this.#isRepeated(name, value) || !isAllowed) return;
+      if (!isAllowed) return;
       if (name === "channel") return value.error ? this.#channels.get(value.name)?.deliver(value) : this.#backlog.take(value);
       if (name === "message" && this.#seen.add(value.from).size > SEEN) this.#seen.delete(this.#seen.values().next().value);
       if (name === "message") return this.#backlog.take(value);
+      if (name === "leave") this.#backlog.forget(value.address);
       this.#listeners.emit(this, name, value);
       if (name === "connect") leaveLast();
       if (name === "state" && this.#isClosing) this.#leaveIfRemoved();
@@ -2232,12 +2239,6 @@ function define(Peer2, defaultTracker) {
       if (this.#blocked.has(arrival.from)) return;
       if (arrival.name === void 0) this.#listeners.emit(this, "message", arrival);
       else this.#channels.get(arrival.name).deliver(arrival);
-    }
-    /** A page that comes back gets its history again. Of the values that a channel got together, the first has their id. */
-    #isRepeated(name, { id, direct, batch, name: channel }) {
-      if (name === "message") return !direct && !this.#heard.add(id);
-      if (batch !== void 0) this.#isBatchRepeated = batch !== null && batch !== NO_ID && !this.#heard.add(batch + channel);
-      return name === "channel" && this.#isBatchRepeated;
     }
     on(name, callback) {
       this.#listeners.add(name, callback, false);
@@ -2305,6 +2306,9 @@ function define(Peer2, defaultTracker) {
     }
     get isHost() {
       return this.host === this.address;
+    }
+    now() {
+      return this.#peer.call("now");
     }
     async resign() {
       if (this.#outbox.waiting > 0) await this.#outbox.settled();
@@ -2484,7 +2488,7 @@ function trackerOf(script) {
   if (protocol === "https:") return `wss://${place}`;
   return protocol === "http:" ? `ws://${place}` : "ws://localhost:3000";
 }
-var living, listening, leave, OPTIONS, EVENTS, SEEN, NO_ID, SELF, closed, plain, profileOf, gateOf, isAddress;
+var living, listening, leave, OPTIONS, EVENTS, SEEN, SELF, closed, plain, profileOf, gateOf, isAddress;
 var init_api = __esm({
   "peer/js/api.js"() {
     init_abort();
@@ -2497,7 +2501,6 @@ var init_api = __esm({
     init_errors();
     init_status_failures();
     init_files();
-    init_duplicate_filter();
     init_listeners();
     init_login();
     init_outbox();
@@ -2536,7 +2539,6 @@ var init_api = __esm({
     ];
     EVENTS = ["connect", "disconnect", "message", "state", "lagged", "join", "update", "leave", "file", "host", "role", "saved", "error"];
     SEEN = 1024;
-    NO_ID = "0".repeat(40);
     SELF = /* @__PURE__ */ Symbol("easypeers");
     closed = () => {
     };

@@ -110,7 +110,7 @@ async function keyFor(given, canWrite) {
 }
 
 // peer/js/server-limit.js
-var MAX_REMOVALS_IN_FLIGHT = 8;
+var MAX_IN_FLIGHT = 8;
 var MAX_POLL_INTERVAL_MS = 1e3;
 var InFlightLimit = class {
   /** @type {Set<{ since: number }>} */
@@ -125,9 +125,9 @@ var InFlightLimit = class {
   }
   #isFull() {
     for (const slot of this.#slots) if (Date.now() - slot.since > this.#slotLifetimeMs) this.#slots.delete(slot);
-    return this.#slots.size >= MAX_REMOVALS_IN_FLIGHT;
+    return this.#slots.size >= MAX_IN_FLIGHT;
   }
-  /** Waits for a free slot, and runs `work` in it. @param {() => Promise<void>} work */
+  /** Waits for a free slot, and runs `work` in it. @template T @param {() => Promise<T>} work */
   async run(work) {
     const earlierTimeout = this.#lastTimeout;
     while (this.#isFull()) {
@@ -139,7 +139,7 @@ var InFlightLimit = class {
     const slot = { since: Date.now() };
     this.#slots.add(slot);
     try {
-      await work();
+      return await work();
     } catch (error) {
       if (error.code === "timeout") this.#lastTimeout = error;
       throw error;
@@ -153,7 +153,7 @@ var InFlightLimit = class {
 var MAX_TTL_SECONDS = 3600;
 var MAX_USER_BYTES = 512;
 var MAX_PUBLIC_KEYS = 8;
-var REMOVAL_TIMEOUT_MS = 1e4;
+var TIMEOUT_MS = 1e4;
 var MAX_CLOCK_SKEW_MS = 6e4;
 var REFUSAL_CODES = ["bad_removal", "too_many_removals", "unavailable"];
 var shared = globalThis;
@@ -198,27 +198,27 @@ function checkUser(given) {
 function suggestsRoom(name) {
   return /topic|room|channel|swarm|info_?hash|^identifier$/i.test(name) || distance(name.toLowerCase(), "topic") <= 2;
 }
-function removalsUrl(tracker) {
+function routesUrl(tracker) {
   checkText("tracker", tracker);
   const base = tracker.trim().replace(/^ws/i, "http");
   try {
-    if (/^https?:\/\/[^/@]+(\/|$)/i.test(base)) return new URL("easypeers/removals", base).href;
+    if (/^https?:\/\/[^/@]+(\/|$)/i.test(base)) return new URL("easypeers/", base).href;
   } catch {
   }
   throw invalid("tracker must be a URL like wss://peers.example.org, without a user name or a password");
 }
-async function post(url, body) {
-  const inMemory = shared[/* @__PURE__ */ Symbol.for("easypeers test removals")]?.(url, body);
+async function post(url, body, outcome, method) {
+  const inMemory = shared[/* @__PURE__ */ Symbol.for("easypeers test backend")]?.(url, body);
   if (inMemory) return inMemory;
-  const signal = AbortSignal.timeout(REMOVAL_TIMEOUT_MS);
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
   let status, text;
   try {
     const response = await fetch(url, { method: "POST", body, signal, redirect: "manual" });
     status = response.status;
     text = await response.text();
   } catch (cause) {
-    const [code, fault] = signal.aborted ? ["timeout", `did not answer within ${REMOVAL_TIMEOUT_MS / 1e3} s`] : ["unreachable", "cannot be reached"];
-    throw failure(code, `${url} ${fault}, so the user may still have access. Check that the tracker runs there, and call remove again.`, { cause });
+    const [code, fault] = signal.aborted ? ["timeout", `did not answer within ${TIMEOUT_MS / 1e3} s`] : ["unreachable", "cannot be reached"];
+    throw failure(code, `${url} ${fault}, so ${outcome}. Check that the tracker runs there, and call ${method} again.`, { cause });
   }
   try {
     return { status, answer: JSON.parse(text) };
@@ -226,22 +226,31 @@ async function post(url, body) {
     return { status };
   }
 }
+var isTemporary = (status) => status === 408 || status === 429 || status >= 500;
 function notRemoved(url, status, answer) {
   if (REFUSAL_CODES.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`);
   const fault = `${url} answered with status ${status} and did not confirm the removal`;
-  if (status === 408 || status === 429 || status >= 500) return failure("unavailable", `${fault}. Check the tracker and its proxy, and call remove again.`);
+  if (isTemporary(status)) return failure("unavailable", `${fault}. Check the tracker and its proxy, and call remove again.`);
   return failure("no_removals", `${fault}. Check the option "tracker", and let a proxy forward that path.`);
+}
+function notListed(url, status, answer) {
+  const code = isTemporary(status) ? "unavailable" : "tracker_refused";
+  if (answer?.code === code) return failure(code, `the tracker did not list the members: ${String(answer.message).slice(0, 400)}`);
+  const cure = isTemporary(status) ? "Check the tracker and its proxy, and call members again." : 'Check the option "tracker" and that the tracker has release 0.2 or later, and let a proxy forward that path.';
+  return failure(code, `${url} answered with status ${status} and no list of members. ${cure}`);
 }
 var Issuer = class {
   /** The private key, in hex. */
   #seed;
   /** Further public keys that members accept, as during a rotation of the private key. */
   #publicKeys;
-  /** The tracker's URL for removals. */
+  /** The URL of the tracker's routes for backends, which ends with a slash. */
   #url;
   /** @type {Awaited<ReturnType<typeof keyPair>> | undefined} */
   #keyPair;
-  #limit = new InFlightLimit(1.5 * REMOVAL_TIMEOUT_MS);
+  // Each kind of request has its own limit, so that a crowd of newcomers cannot hold up a removal.
+  #removals = new InFlightLimit(1.5 * TIMEOUT_MS);
+  #queries = new InFlightLimit(1.5 * TIMEOUT_MS);
   /** @param {import('easypeers/server').IssuerOptions} options */
   constructor(options) {
     const { privateKey, tracker, publicKeys = [] } = checkOptions(options, ["privateKey", "tracker", "publicKeys"]);
@@ -251,7 +260,7 @@ var Issuer = class {
     if (!Array.isArray(publicKeys)) throw wrongType("publicKeys", "an array of PEM texts", publicKeys);
     this.#publicKeys = new Set(publicKeys.flatMap((pem, at) => readPem(`publicKeys[${at}]`, pem, "PUBLIC")));
     if (this.#publicKeys.size >= MAX_PUBLIC_KEYS) throw invalid(`publicKeys may have at most ${MAX_PUBLIC_KEYS - 1} keys. Drop those that no longer sign.`, RangeError);
-    this.#url = removalsUrl(tracker);
+    this.#url = routesUrl(tracker);
   }
   /** Resolves to a random edit key for a new room. */
   static newKey() {
@@ -306,8 +315,7 @@ var Issuer = class {
     if (topic === void 0 && misnamed !== void 0) {
       throw invalid(`remove has no option "${misnamed}", so nobody was removed. Name the room in "topic", or pass only userId to remove the user from every room.`);
     }
-    const work = () => this.#removeNow(topic, userId);
-    await (new URL(this.#url).hostname.endsWith(".easypeers.invalid") ? work() : this.#limit.run(work));
+    await this.#inTurn(() => this.#removeNow(topic, userId), this.#removals);
   }
   /**
    * Signs and posts a removal. It gets its time only now, after any wait for a slot, because the tracker refuses an old removal.
@@ -318,8 +326,35 @@ var Issuer = class {
     const iat = nextTimestamp("removal") / 1e3;
     const infohash = topic === void 0 ? void 0 : await infohashOf(topic);
     const { privateKey } = await this.#keys();
-    const { status, answer } = await post(this.#url, await signJwt(privateKey, { aud: "easypeers-removal", iat, sub: userId, infohash }));
-    if (status !== 200 || answer?.accepted !== true) throw notRemoved(this.#url, status, answer);
+    const url = `${this.#url}removals`;
+    const removal = await signJwt(privateKey, { aud: "easypeers-removal", iat, sub: userId, infohash });
+    const { status, answer } = await post(url, removal, "the user may still have access", "remove");
+    if (status !== 200 || answer?.accepted !== true) throw notRemoved(url, status, answer);
+  }
+  /**
+   * Asks the tracker for the ids of the users that are in a room, or only away from it.
+   * @param {import('easypeers/server').MembersOptions} options
+   * @returns {Promise<string[]>}
+   */
+  async members(options) {
+    const { topic } = checkOptions(options, ["topic"]);
+    checkText("topic", topic);
+    return this.#inTurn(async () => {
+      const [{ privateKey }, infohash] = await Promise.all([this.#keys(), infohashOf(topic)]);
+      const url = `${this.#url}members`;
+      const query = await signJwt(privateKey, { aud: "easypeers-members", iat: Date.now() / 1e3, infohash });
+      const { status, answer } = await post(url, query, "the room's members are unknown", "members");
+      if (status !== 200 || !Array.isArray(answer?.members)) throw notListed(url, status, answer);
+      return answer.members;
+    }, this.#queries);
+  }
+  /**
+   * Runs a request to the tracker once `limit` allows it. A network from `easypeers/testing` has no connections to limit, and its tests
+   * may have stopped the timers.
+   * @template T @param {() => Promise<T>} work @param {InFlightLimit} limit
+   */
+  #inTurn(work, limit) {
+    return new URL(this.#url).hostname.endsWith(".easypeers.invalid") ? work() : limit.run(work);
   }
 };
 export {

@@ -1446,6 +1446,8 @@ var Tracker = class {
   #waiting = /* @__PURE__ */ new Map();
   /** @type {Removal[]} */
   #removals = [];
+  /** The user of each peer that has announced and not said goodbye, by swarm and peer id. @type {Map<string, import('./testing-users.js').User>} */
+  #seats = /* @__PURE__ */ new Map();
   /**
    * Applies a removal, the signed JWT with which a backend revokes a user, to current and future
    * clients.
@@ -1455,6 +1457,12 @@ var Tracker = class {
     const removal = { ...claimsOf(jwt), jwt };
     this.#removals.push(removal);
     for (const client of this.#clients) applyRemoval(client, removal);
+  }
+  /** The ids of the users in a room, including those that are disconnected. @param {string} jwt a backend's query, which names the room */
+  users(jwt) {
+    const { infohash } = claimsOf(jwt);
+    const users = [...this.#seats.values()].filter((user) => user.infohashes.includes(infohash) && !this.#removals.some((removal) => voids(removal, user)));
+    return [...new Set(users.map(({ id }) => id))].sort();
   }
   /** Whether a removal has voided the token in this URL. @param {URL} url */
   refuses(url) {
@@ -1505,6 +1513,8 @@ var Tracker = class {
     if (stays && others.some((other) => other.id === id)) {
       return send(client, { action, info_hash: swarm, "failure reason": "peer_id is in use by another connection", code: "peer_id_in_use" });
     }
+    if (stays && client.user) this.#seats.set(swarm + id, client.user);
+    else if (client.swarm === swarm) this.#seats.delete(swarm + id);
     Object.assign(client, { id, swarm: stays ? swarm : void 0 });
     send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: TRACKER_NAME });
     if (message.follow && !client.follows) send(client, { action: "changed", documents: "", info_hash: swarm });
@@ -1702,13 +1712,15 @@ var TestPeer = class extends nodePeer(
     await this.ended();
   }
 };
-function postRemoval(url, removal) {
-  const { host } = new URL(url);
+function postAsBackend(url, jwt) {
+  const { host, pathname } = new URL(url);
   if (!isOurs(host)) return void 0;
-  networkAt(`ws://${host}`).tracker.remove(removal);
+  const { tracker } = networkAt(`ws://${host}`);
+  if (pathname.endsWith("/members")) return { status: 200, answer: { members: tracker.users(jwt) } };
+  tracker.remove(jwt);
   return { status: 200, answer: { accepted: true } };
 }
-Object.assign(globalThis, { [/* @__PURE__ */ Symbol.for("easypeers test peer")]: TestPeer, [/* @__PURE__ */ Symbol.for("easypeers test removals")]: postRemoval });
+Object.assign(globalThis, { [/* @__PURE__ */ Symbol.for("easypeers test peer")]: TestPeer, [/* @__PURE__ */ Symbol.for("easypeers test backend")]: postAsBackend });
 function find({ peers }, peer) {
   const found = peers.find((one) => one.isOpen && one.call("address") === peer?.address && one.call("identifier") === peer.identifier);
   if (found) return found;
