@@ -339,7 +339,8 @@ impl RoomClock {
                 return;
             }
         } else {
-            let first = || members.list().filter_map(|record| rank::of(record)).min();
+            let others = members.list().filter_map(|record| rank::of(record));
+            let first = || others.chain(members.rank()).min();
             if self.jump > 0 || !members.is_in() || host.or_else(first) != members.rank() {
                 return;
             }

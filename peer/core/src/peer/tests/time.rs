@@ -261,3 +261,16 @@ fn two_rooms_that_meet_take_the_time_of_their_host() {
     assert_eq!(room.world.host(17), Some(0));
     room.assert_all_at(0);
 }
+
+#[test]
+fn the_first_host_takes_the_time_of_a_member_that_cannot_host() {
+    for seed in 0..10 {
+        let mut room = Room::new(seed);
+        let display = room.add(HOUR_MS);
+        room.world.nodes[display].peer.set_hosting(false, None);
+        room.run(3 * SECOND);
+        room.add(0);
+        room.run(10 * SECOND);
+        room.assert_all_at(HOUR_MS);
+    }
+}
