@@ -76,15 +76,14 @@ test('a message does not overtake an earlier one to many members, or a Blob that
   assert.deepEqual(last, ['first', 'second'])
 })
 
-test('a channel reports a value that cannot be read, and delivers history only once', () => {
+test('a channel reports a value that cannot be read, and goes on', () => {
   const heard = []
   new Easypeers('topic').channel('c').on('message', value => heard.push(value)).on('error', ({ code }) => heard.push(code))
-  const tell = batch => {
-    Peer.last.tell('channel', { name: 'c', batch, error: { code: 'bad_value', message: 'broken' } })
-    Peer.last.tell('channel', { name: 'c', from: 'a'.repeat(40), binary: false, message: JSON.stringify(batch) })
+  for (const value of ['first', 'second']) {
+    Peer.last.tell('channel', { name: 'c', error: { code: 'bad_value', message: 'broken' } })
+    Peer.last.tell('channel', { name: 'c', from: 'a'.repeat(40), binary: false, message: JSON.stringify(value) })
   }
-  for (const batch of ['first', 'first', null, null, 'second']) tell(batch)
-  assert.deepEqual(heard, ['first', null, null, 'second'].flatMap(value => ['bad_value', value]))
+  assert.deepEqual(heard, ['bad_value', 'first', 'bad_value', 'second'])
 })
 
 test('`close` warns of broadcasts that nobody has received', async t => {

@@ -171,6 +171,13 @@ impl Documents {
         Ok(())
     }
 
+    /// Whether everybody who has this state can get our writes. A lone member of a kept state still
+    /// has to save them.
+    fn is_shared(&self, name: &str) -> bool {
+        let is_kept = || self.keepers.iter().any(|keeper| keeper.keeps_state(name));
+        self.standing.is_linked || !(self.standing.lacks_tracker || is_kept())
+    }
+
     /// Adds `by` to the key of `write`, whose `time` is the wall clock. `id` must be random.
     /// Returns the new total, or `None` if the value or the total is not a whole number of at most
     /// 53 bits.
@@ -184,7 +191,7 @@ impl Documents {
         (by, id): (i64, u64),
     ) -> Result<Option<i64>, Full> {
         let reach = match self.is_current(name, write.time) {
-            true if self.standing.is_linked => Reach::Linked,
+            true if self.is_shared(name) => Reach::Linked,
             true if !self.standing.lacks_tracker => Reach::Alone,
             _ => Reach::Offline,
         };
@@ -220,7 +227,8 @@ impl Documents {
     /// it while the states are up to date with the other members. Returns whether there were any.
     pub(super) fn confirm_drafts(&mut self, wall_ms: u64) -> bool {
         let mut has_confirmed = false;
-        for name in self.tables.with_drafts(self.standing.is_linked) {
+        for name in self.tables.with_drafts(&|name| self.is_shared(name)) {
+            let is_shared = self.is_shared(&name);
             let keeper = self
                 .keepers
                 .iter_mut()
@@ -230,7 +238,7 @@ impl Documents {
                 .is_none_or(|keeper| keeper.is_current(self.standing.is_linked))
             {
                 let version = self.tables.version();
-                if self.standing.is_linked {
+                if is_shared {
                     self.tables.confirm_shares(&name, wall_ms, true);
                 }
                 has_confirmed |= self.tables.confirm_drafts(&name);

@@ -16,7 +16,7 @@
 //! Invariant: the shares are sorted by id, and only drafts were born up to the horizon.
 
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::state::{MAX_SHARES, Share, Tally, Write};
+use easypeers_proto::wire::state::{MAX_SHARES, Rank, Share, Tally, Write};
 
 use super::{Change, Entry, Full, MAX_WRITE_TIME_AHEAD, Tables, fingerprint};
 use crate::sort::sort;
@@ -33,14 +33,21 @@ const SHARE_BYTES: usize = 48;
 /// The largest whole number that JavaScript represents exactly.
 const MAX_TOTAL: u64 = (1 << 53) - 1;
 
+/// The rank of the 0 with which a counter starts: above all drafts, and below any confirmed update.
+const START_RANK: Rank = Rank {
+    confirmed: 0,
+    saves: 1 << 32,
+    drafts: 0,
+};
+
 /// How well this peer is connected when it increments a counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reach {
     /// The state is not current, or neither a member nor a tracker can be reached.
     Offline,
-    /// The state is current, and this peer has a tracker but no link.
+    /// The state is current and kept, and this peer has a tracker but no link.
     Alone,
-    /// The state is current, and this peer has a link.
+    /// The state is current, and whoever else has it is within reach.
     Linked,
 }
 
@@ -200,6 +207,18 @@ impl Tables {
         entry.map_or_else(|| Entry::absent(key, author), Entry::clone)
     }
 
+    /// Writes 0 to a key that has never been written, so that a newcomer's default gives way to the
+    /// counter and its updates run again. The state must be current.
+    fn start_counter(&mut self, name: &str, key: &str, author: PeerId) -> Result<(), Full> {
+        let entry = self.table(name).and_then(|table| table.get(key));
+        if entry.is_some_and(|entry| entry.time > 0 || entry.now.value.is_some()) {
+            return Ok(());
+        }
+        let mut start = Write::new(key, 0, author, "0");
+        start.lineage.rank = START_RANK;
+        self.put_own(name, start)
+    }
+
     /// Adds `by` to the key of `write`, whose `time` is the wall clock. `id` is a random number.
     /// Returns the new total, or `None` if the value or the total is not a whole number that
     /// JavaScript represents exactly. Nothing changes then.
@@ -213,7 +232,7 @@ impl Tables {
         (by, id): (i64, u64),
         reach: Reach,
     ) -> Result<Option<i64>, Full> {
-        let mut entry = self.entry_to_count(name, write.key, write.author);
+        let entry = self.entry_to_count(name, write.key, write.author);
         let total = (entry.base())
             .and_then(|base| base.wrapping_add(entry.counter.sum()).checked_add(by))
             .filter(|total| total.unsigned_abs() <= MAX_TOTAL);
@@ -222,6 +241,10 @@ impl Tables {
         };
         let (text, wall_ms) = (total.to_string(), write.time);
         self.check_size(name, &Write::new(write.key, 0, write.author, &text))?;
+        if reach != Reach::Offline {
+            self.start_counter(name, write.key, write.author)?;
+        }
+        let mut entry = self.entry_to_count(name, write.key, write.author);
         let counter = &mut entry.counter;
         let own = counter.share(counter.own).filter(|own| {
             own.is_draft || (reach != Reach::Offline && counter.is_young(own, wall_ms))
@@ -314,10 +337,15 @@ impl Tables {
         let mut entries = Vec::new();
         for entry in &table.entries {
             if entry.counter.shares.iter().any(|(share, _)| share.is_draft) {
-                entries.push(entry.clone());
+                entries.push(entry.visible().clone());
             }
         }
-        for mut entry in entries {
+        for Change { key, author, .. } in entries {
+            if is_sure {
+                // Without room for its start, the counter still has the right total.
+                let _ = self.start_counter(name, &key, author);
+            }
+            let mut entry = self.entry_to_count(name, &key, author);
             let (old, version) = (entry.counter.clone(), self.version.saturating_add(1));
             for (share, written) in &mut entry.counter.shares {
                 if share.is_draft && !old.is_young(share, wall_ms) {
@@ -329,7 +357,6 @@ impl Tables {
             if is_sure {
                 entry.counter.fold(wall_ms);
             }
-            let author = entry.visible().author;
             // A counter that does not grow always fits.
             let _ = self.put_counter(name, entry, author, true);
         }

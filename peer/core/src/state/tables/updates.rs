@@ -340,13 +340,13 @@ impl Tables {
         }
     }
 
-    /// The names of the states in which we have drafts. Those of counters count only if this peer
-    /// `is_linked`, because they are not confirmed before.
-    pub(crate) fn with_drafts(&self, is_linked: bool) -> Vec<String> {
+    /// The names of the states in which we have drafts. Those of counters count only if the state
+    /// `is_shared`, because they are not confirmed before.
+    pub(crate) fn with_drafts(&self, is_shared: &dyn Fn(&str) -> bool) -> Vec<String> {
         let tables = self
             .tables
             .iter()
-            .filter(|table| table.has_drafts(is_linked));
+            .filter(|table| table.has_drafts(is_shared(&table.name)));
         tables.map(|table| table.name.clone()).collect()
     }
 

@@ -84,7 +84,7 @@ impl Member {
             let read = self.tables.begin_update("s", "list");
             self.finish(read.0.as_deref(), &read.1, None);
         }
-        if self.is_current && !self.tables.with_drafts(true).is_empty() {
+        if self.is_current && !self.tables.with_drafts(&|_| true).is_empty() {
             assert!(self.tables.confirm_drafts("s"));
         }
     }

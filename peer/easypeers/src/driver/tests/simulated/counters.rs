@@ -97,3 +97,36 @@ async fn increments_and_updates_of_one_key_all_count() {
         "{refused:?}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_newcomers_writes_before_loaded_apply_to_the_sum() {
+    type Write = fn(&Player);
+    let double: Write = |player| {
+        let doubled = player
+            .game
+            .update("likes", |likes: Option<u32>| likes.unwrap_or(0) * 2);
+        doubled.unwrap();
+    };
+    let default: Write = |player| {
+        assert_eq!(player.game.get::<u32>("likes").unwrap(), None);
+        player.game.set("likes", &5).unwrap();
+    };
+    let reset: Write = |player| player.game.set("likes", &100).unwrap();
+    for (keeps, is_loaded) in [(false, false), (false, true), (true, false), (true, true)] {
+        for (write, total) in [(double, 20), (default, 10), (reset, 100)] {
+            let tracker = Tracker::start();
+            let anna = Player::join(&tracker, keeps).await;
+            sleep(seconds(u64::from(is_loaded) * 5)).await;
+            anna.game.increment("likes", 10).unwrap();
+            sleep(seconds(5)).await;
+            let ben = Player::join(&tracker, keeps).await;
+            write(&ben);
+            sleep(seconds(10)).await;
+            assert_eq!(
+                (anna.likes(), ben.likes()),
+                (total, total),
+                "{keeps} {is_loaded}"
+            );
+        }
+    }
+}
