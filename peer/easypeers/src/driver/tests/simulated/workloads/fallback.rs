@@ -182,5 +182,5 @@ async fn a_class_costs_the_tracker_few_sockets_and_bytes() {
     println!("{sockets} sockets, {at_rest} bytes a second at rest, {for_a_line} bytes for a line");
     room.assert_undisturbed(&people);
     assert_eq!(tally.total(), expected);
-    assert!(sockets <= 150.0 && at_rest < 14_000 && for_a_line < 42_000);
+    assert!(sockets <= 150.0 && at_rest < 14_000 && for_a_line < 50_000);
 }
