@@ -129,6 +129,9 @@ pub struct Link {
     said: Option<Neighbor>,
     up_since: Option<Short>,
     probe: Option<Probe>,
+    /// A probe that other frames have ended before the round trip was known. Its answer still
+    /// counts.
+    unanswered: Option<FirstProbe>,
     rtt: Option<Short>,
     /// How late the neighbour's timers fire, as reported in its last PING or PONG.
     lateness_ms: u32,
@@ -292,6 +295,7 @@ impl Neighbors {
                     said: None,
                     up_since: None,
                     probe: None,
+                    unanswered: None,
                     rtt: None,
                     lateness_ms: 0,
                     ahead_ms: None,

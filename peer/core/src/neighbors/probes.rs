@@ -115,8 +115,16 @@ impl Neighbors {
                 .filter(|probe| [probe.first.token, probe.token].contains(&pong.token));
             let longest_delay = asked.map(|probe| now.mono.saturating_sub(probe.first.sent.into()));
             // On a slow path, the answer comes after the probe has been repeated.
-            if let Some(probe) = link.probe.filter(|probe| probe.first.token == pong.token) {
-                link.rtt = Some(now.mono.saturating_sub(probe.first.sent.into()).into());
+            let firsts = [
+                link.probe.map(|probe| probe.first),
+                link.unanswered.take_if(|first| first.token == pong.token),
+            ];
+            if let Some(first) = firsts
+                .into_iter()
+                .flatten()
+                .find(|first| first.token == pong.token)
+            {
+                link.rtt = Some(now.mono.saturating_sub(first.sent.into()).into());
             }
             if let Some(probe) = link.probe.filter(|probe| probe.token == pong.token) {
                 link.rtt = Some(now.mono.saturating_sub(probe.sent.into()).into());
@@ -168,6 +176,7 @@ impl Neighbors {
                 let least = waited.min(PROBE_TIMEOUT_BOUNDS.0);
                 link.rtt = link.rtt().map(|rtt| rtt.max(least).into());
                 link.probe = None;
+                link.unanswered = Some(probe.first).filter(|_| link.rtt.is_none());
                 link.is_congested = true;
             }
             Some(probe) => {
