@@ -110,7 +110,9 @@ test('a class drags notes, likes them and sees one countdown, and all that outli
   await shows(anna, /homework/)
   if (process.env.SCREENSHOTS) await anna.page.screenshot({ path: path.join(process.env.SCREENSHOTS, 'board.png') })
 
-  // A note returns to its place if its holder leaves.
+  // A note returns to its place if its holder leaves. The browser may release the pointer when it navigates, which would be a drop.
+  await isAt(anna, 'article', 'breaks', [700, 450])
+  await ben.page.evaluate(() => globalThis.addEventListener('lostpointercapture', event => event.stopImmediatePropagation(), true))
   await drag(ben, 'breaks', [300, 500])
   await isAt(anna, 'article', 'breaks', [300, 500])
   await ben.page.goto('about:blank')
