@@ -33,9 +33,9 @@ const DEFAULT_ROUND_TRIP: Duration = Duration::from_millis(150);
 /// How long a message may wait at each member to share a packet, at most.
 const HOP_DELAY: Duration = Duration::from_millis(40);
 
-/// The most hops of the tree that a wait allows for. A neighbour could claim a long path on
-/// purpose.
-const MAX_AWAITED_HOPS: usize = 16;
+/// The most hops of the tree that a wait allows for. The waits add up behind each member that
+/// forwards nothing, and a neighbour could claim a long path on purpose.
+const MAX_AWAITED_HOPS: usize = 4;
 
 /// How long a WANT waits for its next message, on top of two round trips.
 const ANSWER_MARGIN: Duration = Duration::from_millis(400);
