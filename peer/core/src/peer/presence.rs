@@ -17,8 +17,10 @@ use super::{Origin, Output, Peer};
 use crate::map::Map;
 use crate::time::Mono;
 
-/// How long a `leave` waits for broadcasts that have not begun to arrive.
+/// How long a `leave` waits for broadcasts that have not begun to arrive, and for how many round
+/// trips on top of that.
 const LAST_BROADCASTS_TIMEOUT: Duration = Duration::from_secs(3);
+const LAST_BROADCASTS_ROUND_TRIPS: u32 = 4;
 
 /// A goodbye names the end of a log only if that was written this recently. Members have had older
 /// broadcasts long ago, or have forgotten the log.
@@ -60,7 +62,8 @@ impl Peer {
         let is_listed = self.presence.has(member);
         match self.members.goodbye_of(member).filter(|_| is_listed) {
             Some(run) => {
-                let until = self.now.mono + LAST_BROADCASTS_TIMEOUT;
+                let path = self.mesh.median_round_trip() * LAST_BROADCASTS_ROUND_TRIPS;
+                let until = self.now.mono + LAST_BROADCASTS_TIMEOUT + path;
                 (self.presence.leaving).get_or_insert_with(member, || (run, until));
                 self.advance_presence();
             }
