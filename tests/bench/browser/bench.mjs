@@ -122,7 +122,7 @@ async function measureAll (lab, columns, settings) {
       for (const column of round % 2 ? columns.toReversed() : columns) {
         const start = performance.now()
         const profile = column === columns[0] && settings.profile
-        const results = await measure({ ...settings, lab, site, column, profile }).catch(error => {
+        const results = await measure({ ...settings, lab, site, column, profile, row: rows[0] }).catch(error => {
           // The other figures are still worth having.
           console.error(error)
           process.exitCode = 1

@@ -50,7 +50,7 @@ async function measure (run, members, hertz) {
   await all(members, 'takeDelays')
   const [wire, counts] = [await all(members, 'wire'), await all(members, 'counts')]
   const [threadsBefore, before] = [await threads(run.lab), await cpu(run.lab)]
-  const took = await profiled(run, `${run.latest ? 'latest' : 'room'}${members.length}`, members.slice(0, 1), () => talk(members, hertz, count, run.senders))
+  const took = await profiled(run, run.row, members.slice(0, 1), () => talk(members, hertz, count, run.senders))
   const [after, threadsAfter] = [await cpu(run.lab), await threads(run.lab)]
 
   const broadcasts = count * run.senders
