@@ -100,6 +100,8 @@ pub struct Around<'a> {
     pub backlog: usize,
     /// The number of other members' keys that keep getting new values.
     pub moving_keys: usize,
+    /// This peer is short of CPU time.
+    pub is_saturated: bool,
 }
 
 /// What the owner of [`Values`] has to do next. `C` identifies a caller that waits for its result.
@@ -216,7 +218,7 @@ impl<C> Values<C> {
 
     /// Starts a value on its way, unless it is a broadcast whose key rests.
     fn offer(&mut self, now: Mono, offer: Offer<C>, around: Around<'_>) {
-        let rest = throttle::rest(around.moving_keys.saturating_add(1), around.far > 0);
+        let rest = throttle::rest(around);
         let offer = match offer.value.to {
             Some(_) => Some(offer),
             None => self.throttle.pass(now, offer, rest),

@@ -177,6 +177,8 @@ pub(crate) struct Stretch {
     pub(crate) lateness: Duration,
     /// The peer's longest recent stall, which is zero in a hidden tab too.
     pub(crate) stall: Duration,
+    /// The peer is short of CPU time in a busy room. This is never so in a hidden tab.
+    pub(crate) is_saturated: bool,
 }
 
 impl Stretch {
@@ -232,6 +234,7 @@ mod tests {
             counted,
             lateness,
             stall: lateness,
+            is_saturated: false,
         }
     }
 

@@ -583,8 +583,8 @@ impl Broadcast {
         self.traffic.is_busy(now)
     }
 
-    pub(crate) fn is_overloaded(&self, now: Mono) -> bool {
-        self.traffic.is_overloaded(now)
+    pub(crate) fn overload(&self, now: Mono) -> Option<u32> {
+        (self.traffic.is_overloaded(now)).then_some(self.traffic.rate as u32)
     }
 
     pub(crate) const fn set_room_size(&mut self, size: u32) {

@@ -43,7 +43,7 @@ pub(super) struct Traffic {
     /// The number of members in the room.
     pub(super) room_size: u32,
     /// Broadcasts per second, as of `last_broadcast`.
-    rate: f32,
+    pub(super) rate: f32,
     last_broadcast: Mono,
     busy_until: Mono,
     floods_from: Mono,

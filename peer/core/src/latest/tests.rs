@@ -105,6 +105,7 @@ impl World {
             far: self.members.len() - self.near.len(),
             backlog: self.queue.len(),
             moving_keys: 0,
+            is_saturated: false,
         };
         self.values.send(self.now, value, (key, self.calls), around);
         self.last.insert(key, (self.calls, to));
@@ -200,6 +201,7 @@ impl World {
                     far: self.members.len() - self.near.len(),
                     backlog: self.queue.len(),
                     moving_keys: 0,
+                    is_saturated: false,
                 };
                 self.values.advance(self.now, around);
             }

@@ -7,13 +7,17 @@
 
 use std::time::Duration;
 
-use super::{Call, Value};
+use super::{Around, Call, Value};
 use crate::time::Mono;
 
 /// The values per second that all keys of a room share: if members have to forward them, and if
 /// every member gets them in datagrams, which cost half as much.
 const FORWARDED_BUDGET: u32 = 300;
 const DATAGRAM_BUDGET: u32 = 600;
+
+/// The budget for forwarded values while this peer is short of CPU time. More values would only
+/// queue up, and all of them would arrive later.
+const SATURATED_BUDGET: u32 = 75;
 
 /// A shorter rest would only add jitter to a value in every frame of a screen.
 const MIN_REST: Duration = Duration::from_millis(17);
@@ -24,13 +28,15 @@ const MAX_REST: Duration = Duration::from_secs(1);
 /// The most keys that rest. The others are slowed only by the rate limit.
 const MAX_RESTING_KEYS: usize = 256;
 
-/// How long each key rests, in a room with this many moving keys.
-pub(super) fn rest(moving_keys: usize, is_forwarded: bool) -> Duration {
-    let budget = match is_forwarded {
-        true => FORWARDED_BUDGET,
-        false => DATAGRAM_BUDGET,
+/// How long each of our keys rests.
+pub(super) fn rest(around: Around<'_>) -> Duration {
+    let budget = match around {
+        Around { far: 0, .. } => DATAGRAM_BUDGET,
+        _ if around.is_saturated => SATURATED_BUDGET,
+        _ => FORWARDED_BUDGET,
     };
-    (Duration::from_secs(1) * moving_keys as u32 / budget).min(MAX_REST)
+    let keys = around.moving_keys.saturating_add(1);
+    (Duration::from_secs(1) * keys as u32 / budget).min(MAX_REST)
 }
 
 /// A numbered value with the id of its key, and the calls that wait for it.

@@ -16,9 +16,9 @@ use crate::message::Signed;
 use crate::time::{Mono, Now};
 
 impl Mesh {
-    /// Whether broadcasts leave this peer short of CPU time.
-    pub(crate) fn is_saturated(&self, now: Mono) -> bool {
-        self.broadcast.is_overloaded(now)
+    /// The room's broadcasts per second, if they leave this peer short of CPU time.
+    pub(crate) fn overload(&self, now: Mono) -> Option<u32> {
+        self.broadcast.overload(now)
     }
 
     /// Whether so many of our messages wait for the rate limit that no bridged one should be added.

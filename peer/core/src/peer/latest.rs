@@ -50,6 +50,7 @@ impl Peer {
             far: self.members.list().count().saturating_sub(listed),
             backlog: self.sender.keyed().saturating_add(self.callers.keyed()),
             moving_keys: self.mesh.moving_keys(self.now),
+            is_saturated: self.stretch.is_saturated,
         };
         self.values.is_slowed = self.mesh.is_paused();
         act(&mut self.values, self.now.mono, around);

@@ -167,7 +167,7 @@ impl Peer {
     ) {
         let now = self.now.mono;
         let load = Load {
-            is_saturated: self.mesh.is_saturated(now),
+            overload: self.mesh.overload(now),
             links: self.mesh.up_links().count(),
         };
         let turn = match self

@@ -620,6 +620,7 @@ impl Peer {
                         .map_or(Duration::ZERO, |lateness| lateness.get(self.now.mono)),
                     stall: lateness
                         .map_or(Duration::ZERO, |lateness| lateness.longest(self.now.mono)),
+                    is_saturated: lateness.is_some() && self.mesh.overload(self.now.mono).is_some(),
                 };
                 self.mesh.set_room_size(self.stretch.room_size());
                 self.members
@@ -643,6 +644,10 @@ impl Peer {
                 if self.advance_directs(around) {
                     return Step::Directs;
                 }
+                if self.pacer.release_own(self.now.mono) {
+                    self.is_sending = true;
+                    return Step::Directs;
+                }
                 let out = &mut self.out;
                 self.pacer.release(self.now.mono, |link| {
                     let is_held = around.is_held(link);
@@ -663,9 +668,9 @@ impl Peer {
         // While a tracker answers, it is the other members that are away, and not this peer.
         let is_online = self.room.election.count.others.is_some() && !self.lacks_pass();
         let (is_alone, mesh) = (self.is_alone() || (expects_return && is_online), &self.mesh);
-        let doubts_clock = self.doubts_clock();
+        let must_wait = self.doubts_clock() || self.pacer.holds_own();
         let has_room = |size| {
-            if doubts_clock {
+            if must_wait {
                 return Some(false);
             }
             let room = mesh.up_links().map(|(link, _)| around.has_room(link, size));
@@ -738,6 +743,7 @@ impl Peer {
         self.broadcast_writes();
         self.flush_latest();
         self.release_all_early(around);
+        self.pacer.release_own(Mono::MAX);
         self.is_sending = true;
         self.step = Step::Directs;
     }

@@ -3,7 +3,8 @@
 //!
 //! Two kinds of frame are held: delivery receipts of direct messages, which wait for a reply that
 //! is likely to follow, and small broadcasts that we forward while we send many packets. The frames
-//! stay in the queues of the driver, and this module only decides when they are released.
+//! stay in the queues of the driver, and this module only decides when they are released. Under
+//! heavy overload, the application's own broadcasts wait too, in the queue of the sender.
 //!
 //! Invariants: a held frame leaves no later than the next urgent frame on its link. A browser tab
 //! with throttled timers holds nothing beyond the current task of its event loop.
@@ -29,15 +30,30 @@ const LISTENER_REPLY_WAIT: Duration = Duration::from_millis(2);
 /// collected.
 const PACKET_RATE: Rate = Rate::new(200.0, 100.0);
 
-/// How long broadcasts are collected for each link that we have, and at most. A peer that is short
-/// of CPU time waits twice as long.
+/// How long broadcasts are collected for each link that we have, and at most.
 const COLLECTING_TIME: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(40));
+
+/// A peer that is short of CPU time collects longer: this long for each broadcast a second above
+/// [`AFFORDABLE_RATE`], and at most.
+const OVERLOAD_TIME: (Duration, Duration) =
+    (Duration::from_micros(1200), Duration::from_millis(150));
+const AFFORDABLE_RATE: u32 = 70;
 
 /// What decides how long broadcasts are collected.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Load {
-    pub(super) is_saturated: bool,
+    /// The room's broadcasts per second, if they leave this peer short of CPU time.
+    pub(super) overload: Option<u32>,
     pub(super) links: usize,
+}
+
+impl Load {
+    fn collecting_time(self) -> Duration {
+        let excess = self.overload.unwrap_or(0).saturating_sub(AFFORDABLE_RATE);
+        (COLLECTING_TIME.0 * self.links as u32)
+            .min(COLLECTING_TIME.1)
+            .max((OVERLOAD_TIME.0 * excess).min(OVERLOAD_TIME.1))
+    }
 }
 
 /// What a frame waits for.
@@ -66,6 +82,8 @@ pub(super) struct Pacer {
     batches: [Batch; 2],
     /// The packets that may still leave at once. It is `None` until the first broadcast.
     packets: Option<TokenBucket>,
+    /// The application's broadcasts wait for the forwarded ones.
+    holds_own: bool,
     /// The held frames wait only until the current task of the browser's event loop has ended.
     awaits_task: bool,
     /// The last receipt left together with a reply, so the next one probably will too.
@@ -104,7 +122,8 @@ impl Pacer {
         true
     }
 
-    /// Returns whether a small broadcast for these links is to be held. Our own never is.
+    /// Returns whether a small broadcast for these links is to be held. Our own never is, once
+    /// it has been signed.
     pub(super) fn hold_broadcast(
         &mut self,
         now: Mono,
@@ -118,10 +137,25 @@ impl Pacer {
             .get_or_insert_with(|| TokenBucket::full(now, PACKET_RATE));
         // Held frames count too, so that collecting goes on for as long as the rate stays high.
         let has_room = packets.charge_if_any(now, PACKET_RATE, links.len() as f32);
-        let is_held = !is_own && (load.is_saturated || !has_room || self.batches[0].due.is_some());
-        let gap = (COLLECTING_TIME.0 * load.links as u32).min(COLLECTING_TIME.1);
-        let hold = Hold::Broadcasts(if load.is_saturated { gap * 2 } else { gap });
-        is_held && links.iter().all(|link| self.hold(now, *link, hold, around))
+        if is_own || (has_room && load.overload.is_none() && self.batches[0].due.is_none()) {
+            return false;
+        }
+        let gap = load.collecting_time();
+        self.holds_own |= gap > COLLECTING_TIME.1 && !links.is_empty();
+        (links.iter()).all(|link| self.hold(now, *link, Hold::Broadcasts(gap), around))
+    }
+
+    /// Whether the application's broadcasts should stay in their queue. Under heavy overload they
+    /// leave with the forwarded ones, so that they share a signature and need no packets of their
+    /// own.
+    pub(super) const fn holds_own(&self) -> bool {
+        self.holds_own
+    }
+
+    /// Returns `true` once when the application's broadcasts may leave by this time. Send them
+    /// before [`release`](Self::release).
+    pub(super) fn release_own(&mut self, now: Mono) -> bool {
+        self.batches[0].due.is_some_and(|due| due <= now) && std::mem::take(&mut self.holds_own)
     }
 
     /// When the next batch is due. [`Mono::ZERO`] asks for a turn as soon as the browser's current
@@ -204,7 +238,7 @@ mod tests {
     #[test]
     fn forwarded_broadcasts_are_collected_only_at_a_high_rate_and_our_own_never() {
         let load = Load {
-            is_saturated: false,
+            overload: None,
             links: 6,
         };
         let held = |per_second: u32, is_own| {

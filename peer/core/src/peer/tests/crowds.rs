@@ -3,9 +3,12 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use easypeers_proto::crypto::envelope::Content;
+use easypeers_proto::wire::item::{Item, ItemKind};
+
 use crate::mesh::{Input, LinkId};
 use crate::peer::world::{SECOND, STEP, World};
-use crate::peer::{Count, Output, Peer};
+use crate::peer::{Count, Encoded, Output, Peer};
 
 /// A room whose members list each other, and look for new links when they lose one.
 fn room(members: usize, seed: u64) -> World {
@@ -189,6 +192,77 @@ fn writes_that_overload_delays_are_not_sent_twice() {
     println!("{fetched:.3} fetched copies for each key and member, in {took:?}");
     assert!(took > 8 * SECOND, "the room was not overloaded");
     assert!(fetched < 0.02);
+}
+
+/// Broadcasts one byte on a channel.
+fn send_value(world: &mut World, at: usize, value: u8, key: Option<&str>) {
+    let (mut item, body) = (Item::new(ItemKind::Message, "at"), [value]);
+    item.body = &body;
+    let Encoded { stream, item, .. } = Encoded::new(&item);
+    world.call(at, |peer, now, call| {
+        let key = key.map(String::from);
+        peer.broadcast(now, Some(stream), (Content::Binary, item), key, call);
+    });
+}
+
+/// The values that a member has got from an author, grouped by the broadcast that brought them.
+fn values_from(world: &World, at: usize, author: usize) -> Vec<Vec<u8>> {
+    let values = |event: &Output| match event {
+        Output::Items(origin, body) if origin.from == world.nodes[author].me => {
+            let items = Item::decode_all(body.as_bytes()).flatten();
+            Some(items.map(|item| item.body[0]).collect())
+        }
+        _ => None,
+    };
+    world.nodes[at].events.iter().filter_map(values).collect()
+}
+
+/// Twenty members each send 200 values in 9 s. With `is_late`, they have a turn only every 90 ms.
+fn talk(is_late: bool, key: Option<&str>) -> World {
+    let (mut world, step) = (room(20, 1), Duration::from_millis(45));
+    for value in 0..200 {
+        match is_late {
+            false => world.run(step),
+            true if value % 2 == 0 => step_with(&mut world, 2 * step, 10_000),
+            true => {}
+        }
+        (0..20).for_each(|at| send_value(&mut world, at, value, key));
+    }
+    world
+}
+
+#[test]
+#[ignore = "slow"]
+fn members_that_are_short_of_cpu_time_sign_several_values_at_once_and_leave_none_behind() {
+    for (is_late, broadcasts) in [(false, 200..=200), (true, 40..=150)] {
+        let mut world = talk(is_late, None);
+        let is_holding = |at: &usize| world.nodes[*at].peer.sender.queued_bytes() > 0;
+        let leaver = (0..20).find(is_holding);
+        assert_eq!(leaver.is_some(), is_late);
+        leaver.inspect(|at| world.leave(*at));
+        world.run(5 * SECOND);
+        for at in world.awake() {
+            for author in (0..20).filter(|author| *author != at) {
+                let values = values_from(&world, at, author);
+                assert!(broadcasts.contains(&values.len()), "{}", values.len());
+                assert!(values.concat().into_iter().eq(0..200), "{values:?}");
+            }
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn members_that_are_short_of_cpu_time_send_fewer_positions_and_always_the_last() {
+    for (is_late, expected) in [(false, 120..=150), (true, 25..=60)] {
+        let mut world = talk(is_late, Some("pointer"));
+        world.run(5 * SECOND);
+        for at in 1..20 {
+            let values = values_from(&world, at, 0).concat();
+            assert!(expected.contains(&values.len()), "{}", values.len());
+            assert_eq!(values.last(), Some(&199));
+        }
+    }
 }
 
 /// Twelve members that have come in one after the other, and have not opened a state. Their links
