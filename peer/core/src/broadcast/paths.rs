@@ -1,9 +1,11 @@
 //! Chooses the links along which the messages of a log are pushed.
 //!
-//! The messages of an occasional author take the *shared paths*: the links of the room's spanning
-//! tree or, in a quiet room, all links. An author that keeps sending gets its own shortest paths,
-//! as in PIM-SM (RFC 7761). For its log, each member then names one neighbour as its *source*, and
-//! tells the others to stop. Positions carry these wishes, and the cost of each member's path.
+//! The messages of an occasional author take the *shared paths*: all links for one hop or two, and
+//! then those of the room's spanning tree. A quiet room uses all links throughout.
+//!
+//! An author that keeps sending gets its own shortest paths, as in PIM-SM (RFC 7761). For its log,
+//! each member then names one neighbour as its *source*, and tells the others to stop. Positions
+//! carry these wishes, and the cost of each member's path.
 //!
 //! Every member sees from a message's signed header whether its author keeps sending, so all of
 //! them return to the shared paths at the same message.
@@ -101,7 +103,9 @@ impl Broadcast {
     ) -> Vec<LinkId> {
         let log = message.log.and_then(|id| self.logs.get(id));
         let ignores_load = from.is_none() || message.log.is_none();
-        let may_flood = self.traffic.may_flood(now)
+        let is_second_hop = self.traffic.floods_second_hop(now)
+            && from.is_some_and(|link| neighbors.is_run_of(link, message.origin, message.epoch));
+        let may_flood = (is_second_hop || self.traffic.may_flood(now))
             && neighbors.count() <= MAX_FLOODED_LINKS
             && neighbors.has_direct_link();
         let links = neighbors.mesh_links().filter(|(id, link)| {

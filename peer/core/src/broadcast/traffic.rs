@@ -81,6 +81,14 @@ impl Traffic {
         now >= self.floods_from
     }
 
+    /// Whether an author's neighbours send its small broadcasts along every direct link.
+    ///
+    /// That costs a few dozen copies in a room of any size. A message then enters the tree in as
+    /// many places, and its paths are almost the shortest. In a small room, they are so anyway.
+    pub(super) fn floods_second_hop(&self, now: Mono) -> bool {
+        self.room_size > *COUNTED_MEMBERS.start() && !self.is_overloaded(now)
+    }
+
     /// Whether this peer is short of CPU time, so that more copies would only make it slower.
     pub(super) fn is_overloaded(&self, now: Mono) -> bool {
         self.saturation.holds(now) && !self.may_flood(now)

@@ -59,7 +59,7 @@ fn a_message_takes_one_way_to_everybody() {
 
 #[test]
 fn a_quiet_room_floods_unless_it_is_large_and_then_positions_repair_what_a_crash_loses() {
-    for (size, copies) in [(16, 25..50), (300, 15..21)] {
+    for (size, copies) in [(16, 36..50), (300, 15..33)] {
         let mut world = grown(61);
         world.drops_walks = true;
         (0..16).for_each(|at| world.input(at, Input::SwarmSize(size)));
