@@ -13,6 +13,9 @@ export function backend (tracker: string, teacherCode: string): RequestListener 
   const sessions = new Map<string, User>()
   /** While the room is locked, the ids of the users who were in it at that moment. */
   let admitted: string[] | null = null
+  /** When each user last got a pass. With a new one, a user may not have reached the tracker yet. */
+  const passedAt = new Map<string, number>()
+  const arriving = () => [...passedAt].filter(([, time]) => Date.now() - time < 10_000).map(([id]) => id)
 
   async function answer (request: IncomingMessage): Promise<[status: number, text: string]> {
     const { name, code, address, userId } = await json(request) as Record<string, string>
@@ -26,10 +29,11 @@ export function backend (tracker: string, teacherCode: string): RequestListener 
     if (!user) return [401, 'You have been removed, or the server has restarted.']
     if (request.url === '/pass') {
       if (admitted && !admitted.includes(user.id) && !user.isTeacher) return [403, 'The room is locked.']
+      passedAt.set(user.id, Date.now())
       return [200, await issuer.pass({ topic, address, key, user, canWrite: true })]
     }
     if (!user.isTeacher) return [403, 'Only the teacher may do that.']
-    if (request.url === '/lock') admitted ??= await issuer.members({ topic })
+    if (request.url === '/lock') admitted ??= [...await issuer.members({ topic }), ...arriving()]
     if (request.url === '/unlock') admitted = null
     if (request.url === '/kick') {
       // The session ends first, because the removed user asks for a new pass at once.

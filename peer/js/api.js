@@ -227,7 +227,8 @@ export function define (Peer, defaultTracker) {
         const unfinished = this.#outbox.size + this.#outbox.uploads
         if (unfinished > 0) warn(`the page is left, and ${counted(unfinished, 'message')} may not have arrived.`)
         // A cached page is frozen before its goodbye gets to the trackers, and its open sockets would keep its identity in use.
-        if (isCached) this.#peer.call('useTrackers', false).catch(closed)
+        // Any page may be gone by then, and with a pass its user would keep a seat in the room.
+        if (isCached || this.#pass) this.#peer.call('useTrackers', false).catch(closed)
         this.#peer.call('leave').catch(closed)
       },
       // The page comes back from the cache of pages that were left.
@@ -342,7 +343,10 @@ export function define (Peer, defaultTracker) {
       if (name === 'channel') return value.error ? this.#channels.get(value.name)?.deliver(value) : this.#backlog.take(value)
       if (name === 'message' && this.#seen.add(value.from).size > SEEN) this.#seen.delete(this.#seen.values().next().value)
       if (name === 'message') return this.#backlog.take(value)
-      if (name === 'leave') this.#backlog.forget(value.address)
+      if (name === 'leave') {
+        this.#backlog.forget(value.address)
+        for (const { forget } of this.#channels.values()) forget(value.address)
+      }
       this.#listeners.emit(this, name, value)
       if (name === 'connect') leaveLast()
       if (name === 'state' && this.#isClosing) this.#leaveIfRemoved()

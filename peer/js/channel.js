@@ -10,7 +10,7 @@ import { decode, encode, jsonOf } from './values.js'
 import { warnOnce } from './warnings.js'
 
 /** @typedef {{ to?: string | string[], target?: string | string[], latest?: string | boolean, meta?: unknown, signal?: AbortSignal }} SendOptions */
-/** @typedef {{ from: string, meta?: string, direct: boolean, canWrite?: false, user?: object, late?: true, error?: { code: string, message: string } }} Head */
+/** @typedef {{ from: string, key?: string, meta?: string, direct: boolean, canWrite?: false, user?: object, late?: true, error?: { code: string, message: string } }} Head */
 
 /** A tab that returns from the back-forward cache repeats at most this many values of a channel, each of at most this length. */
 const MAX_REPEATED_KEYS = 256
@@ -27,8 +27,8 @@ function keyOf (latest) {
 }
 
 /**
- * Returns the channel object for the application, its listeners, the function that delivers incoming values to them, and the function that
- * gives this member's current values to a new Rust peer.
+ * Returns the channel object for the application, its listeners, the function that delivers incoming values to them, the function that
+ * gives this member's current values to a new Rust peer, and the one that forgets a member who has left.
  * @param {string} name
  * @param {import('./outbox.js').Outbox} outbox
  * @param {import('./backlog.js').Backlog} backlog
@@ -37,6 +37,8 @@ export function openChannel (name, outbox, backlog) {
   const listeners = new Listeners(['message', 'error'], event => event === 'message' && backlog.open(name))
   /** For each key of `latest`, a function that broadcasts the current value again. The oldest comes first. @type {Map<string, () => Promise<unknown>>} */
   const current = new Map()
+  /** Each member's last small value with `latest` that the listeners have had. @type {Map<string, import('./values.js').Arrived>} */
+  const delivered = new Map()
   const channel = {
     name,
     /** @param {string} event @param {Function} callback */
@@ -78,6 +80,8 @@ export function openChannel (name, outbox, backlog) {
     }
   }
   Object.assign(channel, { addListener: channel.on, removeListener: channel.off })
+  // `usePresence` may begin to listen after another listener has taken the current values.
+  Object.defineProperty(channel, Symbol.for('easypeers values'), { value: () => Array.from(delivered, ([from, arrived]) => [from, decode(arrived)]) })
 
   /** @param {string} key @param {object} head @param {string | Uint8Array | Blob} data */
   function remember (key, head, data) {
@@ -98,11 +102,13 @@ export function openChannel (name, outbox, backlog) {
   function deliver (arrived) {
     const { from, meta, direct, canWrite = true, user, late, error } = arrived
     if (!error) {
+      delivered.delete(from)
+      if (arrived.key && (arrived.data ?? arrived.message ?? '').length <= MAX_REPEATED_LENGTH) delivered.set(from, arrived)
       const context = { from, direct, canWrite, ...user && { user }, ...meta !== undefined && { meta: JSON.parse(meta) }, ...late && { late } }
       listeners.emit(channel, 'message', decode(arrived), context)
     } else if (!listeners.emit(channel, 'error', failure(error.code, error.message))) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`)
     }
   }
-  return { channel, listeners, deliver, repeat }
+  return { channel, listeners, deliver, repeat, forget: (/** @type {string} */ address) => delivered.delete(address) }
 }

@@ -442,11 +442,16 @@ function followPresence (peer, name) {
     if (!isPausing) show()
   }
 
-  peer.channel(name).on('message', (value, { from }) => {
+  /** @param {string} from @param {unknown} value */
+  function note (from, value) {
     if (value === null) values.delete(from)
     else values.set(from, value)
     changed()
-  })
+  }
+
+  /** @type {any} See channel.js, which is bundled with the peer. */
+  const channel = peer.channel(name).on('message', (value, { from }) => note(from, value))
+  for (const [from, value] of channel[Symbol.for('easypeers values')]()) note(from, value)
   peer.on('leave', ({ address }) => values.delete(address))
   listenTo(peer, ['join', 'leave', 'lagged'])(() => {
     present = undefined

@@ -74,7 +74,7 @@ test('its types are right, with the versions that it names', { timeout }, async 
 })
 
 test('it serves no secret, gives strangers no pass, and lets only the teacher lock and kick', { timeout }, async t => {
-  const { url } = await start(t)
+  const { url, code } = await start(t)
   for (const file of ['data/private.pem', 'data/room-key', 'backend.ts']) {
     for (const route of [file, `@fs${cwd}/${file}`, `@fs${cwd}/${file}?import&raw`]) {
       assert.doesNotMatch(await (await fetch(url + route)).text(), /PRIVATE KEY|edit1-|new Issuer/, route)
@@ -85,6 +85,12 @@ test('it serves no secret, gives strangers no pass, and lets only the teacher lo
   assert.equal((await post('login', { name: 'Ben', code: 'guess' })).status, 403)
   const pupil = await (await post('login', { name: 'Ben' })).text()
   for (const route of ['lock', 'unlock', 'kick']) assert.equal((await post(route, { userId: '1' }, pupil)).status, 403)
+
+  // The lock comes before this pupil has used the first pass.
+  const teacher = await (await post('login', { name: 'Anna', code })).text()
+  for (const [route, session] of [['pass', pupil], ['lock', teacher], ['pass', pupil]]) {
+    assert.equal((await post(route, { address: '0'.repeat(40) }, session)).status, 200)
+  }
 })
 
 test('a class drags notes, likes them and sees one countdown, and all that outlives a restart', { timeout }, async t => {

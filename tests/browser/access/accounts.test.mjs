@@ -388,15 +388,22 @@ test("the manual's route fills a room of a cluster exactly, frees a leaver's sea
 
 test('a tab that is closed or left is no longer among the members of its room', async () => {
   const [room, issuer] = [await openRoom(), new Issuer({ ...keys.issuers[0], tracker: lab.ws })]
-  for (const leave of [page => page.goto('about:blank'), page => page.close({ runBeforeUnload: true })]) {
+  const [ann, heard] = [await room.login('ann'), []]
+  ann.channel('door').on('message', text => heard.push(text))
+  const ways = [page => page.goto('about:blank'), page => page.close({ runBeforeUnload: true }), page => page.reload()]
+  for (const [leave, transports] of ways.flatMap(way => [[way, 'webrtc'], [way, 'websocket']])) {
     const page = await openTab(room, 'bob', `${lab.site.url}/peer.html#${lab.tracker.http}`)
-    await page.evaluate(async ([topic, http]) => {
+    await page.evaluate(async ([topic, http, transports]) => {
       const { Easypeers } = await import(`${http}easypeers.mjs`)
-      await (await Easypeers.login(topic, { pass: fetchPass })).joined()
-    }, [room.topic, lab.tracker.http])
-    assert.deepEqual(await issuer.members({ topic: room.topic }), ['bob'])
+      const peer = await Easypeers.login(topic, { pass: fetchPass, transports })
+      await peer.joined()
+      globalThis.addEventListener('pagehide', () => peer.channel('door').send('bye'))
+    }, [room.topic, lab.tracker.http, transports])
+    await until('Ann lists Bob', () => ann.members().length === 1)
+    assert.deepEqual((await issuer.members({ topic: room.topic })).sort(), ['ann', 'bob'])
     await leave(page)
-    await until('Bob has left', async () => (await issuer.members({ topic: room.topic })).length === 0)
+    await until('Bob has left', async () => (await issuer.members({ topic: room.topic })).length === 1 && ann.members().length === 0)
+    assert.deepEqual(heard.splice(0), ['bye'], `${leave} over ${transports}`)
   }
 })
 

@@ -599,6 +599,16 @@ test('usePresence has the resting values of earlier members in every component, 
     await cat.render({ copies })
     await cat.shows('(ann+bob)'.repeat(copies))
   }
+  // Here, another listener has already had them.
+  const dan = await open('Presence', { topic, copies: 0 })
+  await dan.page.waitForFunction(() => app.peer)
+  await dan.page.evaluate(() => new Promise(resolve => {
+    const heard = new Set()
+    app.peer.channel('cursor').on('message', value => heard.add(value).has('ann') && heard.has('bob') && resolve())
+  }))
+  await dan.render({ copies: 1 })
+  await dan.shows('(ann+bob)')
+
   await ann.page.evaluate(() => app.set(null))
   await cat.shows('(bob)(bob)')
   await bob.render()
