@@ -25,7 +25,7 @@ use crate::time::Mono;
 const MAX_UNREAD_BYTES: usize = QUEUE_BYTES / 2;
 
 /// A placeholder, because the API of channels exposes no message ids.
-const NO_ID: MessageId = MessageId::new([0; 20]);
+pub(super) const NO_ID: MessageId = MessageId::new([0; 20]);
 
 impl Peer {
     /// Sends a value, by datagram if enough of its receivers are neighbours that accept datagrams

@@ -109,7 +109,8 @@ pub use self::interface::{
     Answer, Body, Call, Data, Encoded, Failure, Origin, Outgoing, Output, Settings, Surroundings,
     Turn,
 };
-use self::pacer::Pacer;
+use self::latest::NO_ID;
+use self::pacer::{MAX_HELD_BYTES, Pacer};
 use self::presence::Presence;
 use self::renewal::Renewal;
 use self::requests::Requests;
@@ -510,8 +511,19 @@ impl Peer {
             (_, latest) => latest,
         };
         let lane = stream.map_or(Lane::PLAIN, Lane);
-        self.sender
-            .broadcast(now.mono, data, lane, latest, vec![call]);
+        // An application that awaits each call must not be slowed down by the pacer. So a value that
+        // can share an envelope counts as sent at once, and anything else ends the wait.
+        let mut calls = vec![call];
+        if self.pacer.holds_own() {
+            if stream.is_some() && self.sender.queued_bytes() + data.1.len() < MAX_HELD_BYTES {
+                calls.clear();
+                self.out
+                    .push_back(Output::Answer(call, Ok(Answer::Sent(NO_ID))));
+            } else {
+                self.pacer.release_own(Mono::MAX);
+            }
+        }
+        self.sender.broadcast(now.mono, data, lane, latest, calls);
         // Items wait for the end of the turn, so that several can share one signed envelope.
         self.is_sending |= stream.is_none();
     }
@@ -523,6 +535,7 @@ impl Peer {
         self.broadcast_writes();
         self.flush_latest();
         self.sender.flush(call);
+        self.pacer.release_own(Mono::MAX);
         self.is_sending = true;
     }
 

@@ -39,6 +39,9 @@ const OVERLOAD_TIME: (Duration, Duration) =
     (Duration::from_micros(1200), Duration::from_millis(150));
 const AFFORDABLE_RATE: u32 = 70;
 
+/// The most bytes of the application's values that wait, as the sender's queue counts them.
+pub(super) const MAX_HELD_BYTES: usize = 16 << 10;
+
 /// What decides how long broadcasts are collected.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Load {

@@ -117,8 +117,8 @@ pub(super) struct Sender {
     has_overtaken: bool,
     /// When this peer last had a link.
     last_linked: Mono,
-    /// The reliable copy of a `latest` value, which first went out as a datagram, has found no
-    /// link. The copy has no caller, so the next flush reports the failure.
+    /// A value whose caller already has its answer has found no link, such as the reliable copy of
+    /// a datagram. The next flush reports the failure.
     has_lost_copy: bool,
     /// The last other member has said goodbye. Sending on a channel succeeds without a receiver, so
     /// flushes no longer wait for channel values.
@@ -305,10 +305,12 @@ impl Sender {
                 Some(Waiting::Message(mut first)) => {
                     if !is_linked && !is_for_nobody(first.lane, &first.callers) {
                         let callers = std::mem::take(&mut first.callers);
-                        self.has_lost_copy |= callers.is_empty();
+                        let counts_as_sent = callers.is_empty();
+                        self.has_lost_copy |= counts_as_sent;
                         answer(&mut self.out, callers, &Err(Failure::NoLink));
-                        // The members fetch our current values when we are back.
-                        if first.latest.is_none() || first.lane == Lane::PLAIN {
+                        // The members fetch such a value, and our current ones, when we are back.
+                        if !(counts_as_sent || first.latest.is_some()) || first.lane == Lane::PLAIN
+                        {
                             continue;
                         }
                     }

@@ -8,7 +8,7 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 
 use crate::mesh::{Input, LinkId};
 use crate::peer::world::{SECOND, STEP, World};
-use crate::peer::{Count, Encoded, Output, Peer};
+use crate::peer::{Call, Count, Encoded, Output, Peer};
 
 /// A room whose members list each other, and look for new links when they lose one.
 fn room(members: usize, seed: u64) -> World {
@@ -196,14 +196,14 @@ fn writes_that_overload_delays_are_not_sent_twice() {
 }
 
 /// Broadcasts one byte on a channel.
-fn send_value(world: &mut World, at: usize, value: u8, key: Option<&str>) {
+fn send_value(world: &mut World, at: usize, value: u8, key: Option<&str>) -> Call {
     let (mut item, body) = (Item::new(ItemKind::Message, "at"), [value]);
     item.body = &body;
     let Encoded { stream, item, .. } = Encoded::new(&item);
     world.call(at, |peer, now, call| {
         let key = key.map(String::from);
         peer.broadcast(now, Some(stream), (Content::Binary, item), key, call);
-    });
+    })
 }
 
 /// The values that a member has got from an author, grouped by the broadcast that brought them.
@@ -227,7 +227,10 @@ fn talk(is_late: bool, key: Option<&str>) -> World {
             true if value % 2 == 0 => step_with(&mut world, 2 * step, 10_000),
             true => {}
         }
-        (0..20).for_each(|at| send_value(&mut world, at, value, key));
+        for at in 0..20 {
+            let call = send_value(&mut world, at, value, key);
+            assert!(key.is_some() || world.answer(at, call).is_some_and(Result::is_ok));
+        }
     }
     world
 }
@@ -249,6 +252,17 @@ fn members_that_are_short_of_cpu_time_sign_several_values_at_once_and_leave_none
                 assert!(values.concat().into_iter().eq(0..200), "{values:?}");
             }
         }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_plain_broadcast_does_not_wait_while_its_author_is_short_of_cpu_time() {
+    let mut world = talk(true, None);
+    assert!(world.nodes.iter().any(|node| node.peer.pacer.holds_own()));
+    for at in world.awake() {
+        let call = world.broadcast(at, b"now");
+        assert!(world.answer(at, call).is_some_and(Result::is_ok));
     }
 }
 
