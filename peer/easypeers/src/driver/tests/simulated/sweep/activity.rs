@@ -28,6 +28,8 @@ const LARGE_INTERVAL: Duration = ms(6000);
 pub(super) struct Record {
     /// The broadcasts whose `send` has succeeded, and when it was called.
     pub(super) sent: Vec<(u32, Instant)>,
+    /// The numbers of the large ones.
+    pub(super) large: Vec<u32>,
     /// The broadcasts that have arrived, in their order.
     pub(super) received: Vec<Name>,
     /// The last position that this member has sent.
@@ -146,6 +148,7 @@ impl Activity {
                 if setup.has_large_values && now >= next_large {
                     next_large = now + LARGE_INTERVAL * setup.members.div_ceil(3).pow(2) as u32;
                     padding = "x".repeat(LARGE_BYTES);
+                    record.lock().unwrap().large.push(number);
                 }
                 process.spawn(async move {
                     if channel.send(&((run, number), padding)).await.is_ok() {

@@ -290,9 +290,10 @@ impl Exceptions {
     /// Whether `observer` may have a `leave` for `member` at this time.
     pub(super) fn may_drop(&self, observer: usize, member: usize, time: Instant) -> bool {
         let apart = (self.contact).apart([observer, member], self.before(time, REPORT_TIME));
-        let says_goodbye = (self.recent_of(member, time)).any(|mishap| mishap.kind == Kind::Back);
+        let has_ended = (self.recent_of(member, time))
+            .any(|mishap| matches!(mishap.kind, Kind::Back | Kind::Crash));
         self.are_estranged(observer, member, time)
-            || (apart >= Some(MIN_OUTAGE) || says_goodbye)
+            || (apart >= Some(MIN_OUTAGE) || has_ended)
                 && (self.may_leave(member, time) || self.has_own_outage(observer, time))
     }
 

@@ -277,11 +277,25 @@ impl Promises {
                 if has_ended && self.exceptions.has_crashed(author.number) && is_unread() {
                     continue;
                 }
+                // A reader is told of a message that has expired, that has gone with all who had
+                // it, or that was still downloading when the reader left its page.
+                let has_lost_logs = |member: &Device| self.exceptions.has_crashed(member.number);
+                let is_gone = || {
+                    let mut readers = room.devices.iter().zip(&received);
+                    has_ended
+                        && readers.all(|(other, all)| has_lost_logs(other) || !all.contains(&name))
+                };
+                let is_large = || author.activity.record().large.contains(&number);
+                let may_lag = |reader: &Device| {
+                    self.exceptions.may_have_expired()
+                        || is_gone()
+                        || (has_lost_logs(reader) && is_large())
+                };
                 let lacks_it = |(reader, names): &(&Device, &BTreeSet<Name>)| {
                     reader.number != author.number
                         && reader.started < at
                         && !names.contains(&name)
-                        && !(self.exceptions.may_have_expired() && reader.seen().has_lagged)
+                        && !(may_lag(reader) && reader.seen().has_lagged)
                         && !self.may_be_muted(reader, author, at)
                 };
                 if let Some((reader, _)) = room.devices.iter().zip(&received).find(lacks_it) {
