@@ -123,7 +123,7 @@ impl Broadcast {
         if now < self.relinks_until {
             Duration::ZERO
         } else if self.traffic.is_overloaded(now) {
-            self.traffic.delay_under_overload()
+            self.traffic.delay_under_overload(now)
         } else if now < self.repairs_until {
             hop
         } else if log.path.source.is_some() {
@@ -138,7 +138,7 @@ impl Broadcast {
         let served_at = self.outlets.get(&fetch.link).map(|outlet| outlet.served_at);
         let since = (served_at.unwrap_or_default()).clamp(fetch.sent, fetch.sent + MAX_ANSWER_TIME);
         let overload = match self.traffic.is_overloaded(now) {
-            true => self.traffic.delay_under_overload(),
+            true => self.traffic.delay_under_overload(now),
             false => Duration::ZERO,
         };
         since + round_trip(neighbors, fetch.link) * 2 + ANSWER_MARGIN + overload
@@ -287,7 +287,7 @@ impl Broadcast {
         // The overload may have been noticed only after a timer was set.
         let calm = (log.stuck_since)
             .filter(|_| self.traffic.is_overloaded(now) && now >= self.relinks_until)
-            .map(|since| since + self.traffic.delay_under_overload());
+            .map(|since| since + self.traffic.delay_under_overload(now));
         let offers = log
             .remotes
             .iter()

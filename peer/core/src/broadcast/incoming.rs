@@ -205,7 +205,9 @@ impl Broadcast {
             }
         }
         // Most neighbours have a message that we have missed, and the others see our position.
-        if !is_missed && (is_wanted || !way.is_fetched) {
+        // Overload makes every repair that slow, so those behind us are still waiting then.
+        let is_repair = self.traffic.is_overloaded(now) && now >= self.relinks_until;
+        if (!is_missed || is_repair) && (is_wanted || !way.is_fetched) {
             self.traffic.note(now);
             self.push(now, neighbors, message, way, Some(link), must_flood);
         }

@@ -251,8 +251,11 @@ impl Broadcast {
         if self.tree.deadline().is_some_and(|due| due <= now) {
             self.advance_tree(now, neighbors, false);
         }
-        if let Some(due) = self.positions_deadline().filter(|due| *due <= now) {
-            self.traffic.note_timer(now, due);
+        let next_review = self.timers.peek().map(|Reverse((due, _))| *due);
+        for due in self.positions_deadline().into_iter().chain(next_review) {
+            if due <= now {
+                self.traffic.note_timer(now, due);
+            }
         }
         self.run_timers(clocks, neighbors, Some(now));
         self.spare_trackers(now, neighbors);

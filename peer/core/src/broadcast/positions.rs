@@ -101,7 +101,7 @@ impl Broadcast {
         let turn = match now < self.repairs_until {
             true => HURRIED_TURN,
             false if self.outlets.len() > MANY_LINKS => TURN * 3,
-            false => TURN,
+            false => TURN.max(self.traffic.sparing_turn()),
         };
         let Some(log) = self.logs.get_mut(id) else {
             return;

@@ -34,7 +34,7 @@ const HOLD_TIME: Duration = Duration::from_secs(15);
 /// Below this many broadcasts a second, late timers count less as a sign of overload.
 const FULL_LOAD_RATE: f32 = 50.0;
 
-/// The bounds of the time that overload may delay a broadcast.
+/// The bounds of the time that overload may delay a broadcast in a busy room.
 const DELAY_UNDER_OVERLOAD: (Duration, Duration) =
     (Duration::from_secs(2), Duration::from_secs(15));
 
@@ -86,7 +86,7 @@ impl Traffic {
     /// That costs a few dozen copies in a room of any size. A message then enters the tree in as
     /// many places, and its paths are almost the shortest. In a small room, they are so anyway.
     pub(super) fn floods_second_hop(&self, now: Mono) -> bool {
-        self.room_size > *COUNTED_MEMBERS.start() && !self.is_overloaded(now)
+        self.is_large() && !self.is_overloaded(now)
     }
 
     /// Whether this peer is short of CPU time, so that more copies would only make it slower.
@@ -95,9 +95,26 @@ impl Traffic {
     }
 
     /// How long overload may delay a broadcast. Asking for it sooner would only bring a second
-    /// copy.
-    pub(super) fn delay_under_overload(&self) -> Duration {
-        broadcast_delay(self.room_size).clamp(DELAY_UNDER_OVERLOAD.0, DELAY_UNDER_OVERLOAD.1)
+    /// copy. That costs little unless the room is busy.
+    pub(super) fn delay_under_overload(&self, now: Mono) -> Duration {
+        let (least, most) = DELAY_UNDER_OVERLOAD;
+        match self.is_busy(now) {
+            true => broadcast_delay(self.room_size).clamp(least, most),
+            false => least / 2,
+        }
+    }
+
+    /// The time between two POSITIONS frames at which a large room has fewer of them than
+    /// broadcasts. Without it, each of a few broadcasts would take a packet on every link.
+    pub(super) fn sparing_turn(&self) -> Duration {
+        match self.is_large() {
+            true => Duration::from_secs_f32(1.5 / self.rate.max(1.5)),
+            false => Duration::ZERO,
+        }
+    }
+
+    fn is_large(&self) -> bool {
+        self.room_size > *COUNTED_MEMBERS.start()
     }
 }
 

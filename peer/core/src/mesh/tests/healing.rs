@@ -102,6 +102,8 @@ fn a_quiet_room_sends_few_spare_copies_and_gets_around_a_crash_too() {
     let [before, after] = crash(1, None, 2);
     assert!(before.copies < MAX_COPIES && after.copies < MAX_COPIES);
     assert!(after.median < before.median * 3 / 2 && after.percentile_99 < 3 * SECOND);
+    // A frame with a position on every link would make it more than six.
+    assert!(before.frames < 3.5);
 }
 
 #[test]
