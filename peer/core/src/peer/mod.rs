@@ -511,8 +511,8 @@ impl Peer {
             (_, latest) => latest,
         };
         let lane = stream.map_or(Lane::PLAIN, Lane);
-        // An application that awaits each call must not be slowed down by the pacer. So a value that
-        // can share an envelope counts as sent at once, and anything else ends the wait.
+        // An application that awaits each call must not be slowed down by the pacer. So a value
+        // that can share an envelope counts as sent at once, and anything else ends the wait.
         let mut calls = vec![call];
         if self.pacer.holds_own() {
             if stream.is_some() && self.sender.queued_bytes() + data.1.len() < MAX_HELD_BYTES {

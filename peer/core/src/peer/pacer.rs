@@ -33,8 +33,8 @@ const PACKET_RATE: Rate = Rate::new(200.0, 100.0);
 /// How long broadcasts are collected for each link that we have, and at most.
 const COLLECTING_TIME: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(40));
 
-/// A peer that is short of CPU time collects longer: this long for each broadcast a second above
-/// [`AFFORDABLE_RATE`], and at most.
+/// A peer that is short of CPU time collects at least twice as long: this long for each broadcast a
+/// second above [`AFFORDABLE_RATE`], and at most.
 const OVERLOAD_TIME: (Duration, Duration) =
     (Duration::from_micros(1200), Duration::from_millis(150));
 const AFFORDABLE_RATE: u32 = 70;
@@ -52,10 +52,11 @@ pub(super) struct Load {
 
 impl Load {
     fn collecting_time(self) -> Duration {
-        let excess = self.overload.unwrap_or(0).saturating_sub(AFFORDABLE_RATE);
-        (COLLECTING_TIME.0 * self.links as u32)
-            .min(COLLECTING_TIME.1)
-            .max((OVERLOAD_TIME.0 * excess).min(OVERLOAD_TIME.1))
+        let usual = (COLLECTING_TIME.0 * self.links as u32).min(COLLECTING_TIME.1);
+        self.overload.map_or(usual, |rate| {
+            let excess = rate.saturating_sub(AFFORDABLE_RATE);
+            (OVERLOAD_TIME.0 * excess).clamp(usual * 2, OVERLOAD_TIME.1)
+        })
     }
 }
 
@@ -144,7 +145,7 @@ impl Pacer {
             return false;
         }
         let gap = load.collecting_time();
-        self.holds_own |= gap > COLLECTING_TIME.1 && !links.is_empty();
+        self.holds_own |= gap > COLLECTING_TIME.1 * 2 && !links.is_empty();
         (links.iter()).all(|link| self.hold(now, *link, Hold::Broadcasts(gap), around))
     }
 

@@ -153,8 +153,8 @@ fn a_room_with_a_seventh_of_the_cpu_time_that_it_needs_recovers_when_the_load_en
 #[test]
 #[ignore = "slow"]
 fn a_write_costs_each_member_few_copies_when_all_write_at_once() {
-    // The first messages of the first 24 authors are flooded, which costs five copies. The first two
-    // hops of any other add a quarter of a copy.
+    // The first messages of the first 24 authors are flooded, which costs five copies. The first
+    // two hops of any other add a quarter of a copy.
     for (earlier_authors, most_copies, most_bytes) in [(30, 1.35, 380.0), (0, 2.1, 580.0)] {
         let mut world = room(150, 1);
         for at in 0..earlier_authors {
