@@ -454,6 +454,7 @@ function keyOf(latest) {
 function openChannel(name, outbox, backlog) {
   const listeners = new Listeners(["message", "error"], (event) => event === "message" && backlog.open(name));
   const current = /* @__PURE__ */ new Map();
+  const delivered = /* @__PURE__ */ new Map();
   const channel = {
     name,
     /** @param {string} event @param {Function} callback */
@@ -493,6 +494,7 @@ function openChannel(name, outbox, backlog) {
     }
   };
   Object.assign(channel, { addListener: channel.on, removeListener: channel.off });
+  Object.defineProperty(channel, /* @__PURE__ */ Symbol.for("easypeers values"), { value: () => Array.from(delivered, ([from, arrived]) => [from, decode(arrived)]) });
   function remember(key, head, data) {
     current.delete(key);
     if ((typeof data === "string" || ArrayBuffer.isView(data) ? data.length : data.size) > MAX_REPEATED_LENGTH) return;
@@ -505,13 +507,15 @@ function openChannel(name, outbox, backlog) {
   function deliver(arrived) {
     const { from, meta, direct, canWrite = true, user, late, error } = arrived;
     if (!error) {
+      delivered.delete(from);
+      if (arrived.key && (arrived.data ?? arrived.message ?? "").length <= MAX_REPEATED_LENGTH) delivered.set(from, arrived);
       const context = { from, direct, canWrite, ...user && { user }, ...meta !== void 0 && { meta: JSON.parse(meta) }, ...late && { late } };
       listeners.emit(channel, "message", decode(arrived), context);
     } else if (!listeners.emit(channel, "error", failure(error.code, error.message))) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`);
     }
   }
-  return { channel, listeners, deliver, repeat };
+  return { channel, listeners, deliver, repeat, forget: (address) => delivered.delete(address) };
 }
 var MAX_REPEATED_KEYS, MAX_REPEATED_LENGTH;
 var init_channel = __esm({
@@ -2118,7 +2122,7 @@ function define(Peer2, defaultTracker) {
         this.#documents.hurry(true);
         const unfinished = this.#outbox.size + this.#outbox.uploads;
         if (unfinished > 0) warn(`the page is left, and ${counted(unfinished, "message")} may not have arrived.`);
-        if (isCached) this.#peer.call("useTrackers", false).catch(closed);
+        if (isCached || this.#pass) this.#peer.call("useTrackers", false).catch(closed);
         this.#peer.call("leave").catch(closed);
       },
       // The page comes back from the cache of pages that were left.
@@ -2227,7 +2231,10 @@ function define(Peer2, defaultTracker) {
       if (name === "channel") return value.error ? this.#channels.get(value.name)?.deliver(value) : this.#backlog.take(value);
       if (name === "message" && this.#seen.add(value.from).size > SEEN) this.#seen.delete(this.#seen.values().next().value);
       if (name === "message") return this.#backlog.take(value);
-      if (name === "leave") this.#backlog.forget(value.address);
+      if (name === "leave") {
+        this.#backlog.forget(value.address);
+        for (const { forget } of this.#channels.values()) forget(value.address);
+      }
       this.#listeners.emit(this, name, value);
       if (name === "connect") leaveLast();
       if (name === "state" && this.#isClosing) this.#leaveIfRemoved();
