@@ -111,6 +111,7 @@ fn overload(share: f64, time: Duration, seed: u64) -> (World, usize) {
         step(&mut world);
     }
     println!("the overload ended after {:?}", world.now - start);
+    step_with(&mut world, STEP, usize::MAX);
     world.run(60 * SECOND);
     println!(
         "seed {seed}: {needed} frames a step, {} false leaves",
