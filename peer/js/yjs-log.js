@@ -41,6 +41,7 @@ function split (data) {
 }
 
 export class YjsLog {
+  /** The application's document, and after `close` a copy of it. */
   #doc
   #origin
   /** The clock of each client in the log. @type {Map<number, number>} */
@@ -61,11 +62,8 @@ export class YjsLog {
   #compactions = 0
   /** Removes deleted content from the log. Only a writer has one, and only if the document does not keep its history. @type {PurgeTimer | undefined} */
   #purges
-  /** The source of snapshots after `close`, so that they contain no later edit. @type {Y.Doc | undefined} */
-  #final
   #kept
   #canWrite
-  #onUpdate
   #onObserverError
 
   /**
@@ -84,7 +82,7 @@ export class YjsLog {
     // A failure is reported as an error of the store, and closing or the next deletion tries again.
     if (canWrite && doc.gc) this.#purges = new PurgeTimer(() => kept.compact().catch(() => {}))
     /** @type {(update: Uint8Array, from: unknown, doc: unknown, transaction: Y.Transaction) => void} */
-    this.#onUpdate = (update, from, _doc, { deleteSet }) => {
+    const onUpdate = (update, from, _doc, { deleteSet }) => {
       if (deleteSet.clients.size > 0 && !this.#isLoading) this.#purges?.onDeletion(from !== origin)
       this.#hasGained ||= from === origin && this.#isMerging
       // Ignore what comes from the log itself, and the local edits of a read-only member.
@@ -94,7 +92,9 @@ export class YjsLog {
       if (from === origin) kept.noticed()
       else kept.changed()
     }
-    doc.on('update', this.#onUpdate)
+    doc.on('update', onUpdate)
+    /** Stops listening to the document. */
+    this.forget = () => doc.off('update', onUpdate)
     if (canWrite && doc.store.clients.size > 0) kept.changed()
   }
 
@@ -104,15 +104,10 @@ export class YjsLog {
     const needsPurge = !!this.#purges?.isOwed
     this.#purges?.stop()
     this.#purges = undefined
-    if (needsPurge) this.#final = copyOf(this.#doc)
+    // Closing takes a while, and an editor may empty the document meanwhile. Nothing of that may reach the store.
+    this.#doc = copyOf(this.#doc)
     return this.#kept.close(needsPurge)
   }
-
-  /** Stops listening to the document. */
-  forget () { this.#doc.off('update', this.#onUpdate) }
-
-  /** Finishes closing with a copy of the document, so that nothing later reaches the store. @param {Y.Doc} copy */
-  useCopy (copy) { this.#doc = copy }
 
   /** Whether loading from the log has changed the document since the last call. */
   takeGain () {
@@ -151,7 +146,7 @@ export class YjsLog {
   answer (question, data) {
     if (question === 'load' || question === 'merge') return this.#merge(split(data), question === 'load')
     if (question === 'unsaved') return this.#unsaved(data[0] === 1)
-    if (question === 'snapshot') return Y.encodeStateAsUpdate(this.#final ?? this.#garbageCollectedCopy())
+    if (question === 'snapshot') return Y.encodeStateAsUpdate(this.#garbageCollectedCopy())
     if (this.#sent !== NOTHING) this.#markSaved([this.#sent])
     this.#sent = NOTHING
     return NOTHING
@@ -177,7 +172,6 @@ export class YjsLog {
         for (const [at, record] of records.entries()) {
           try {
             Y.applyUpdate(doc, record, this.#origin)
-            if (this.#final) Y.applyUpdate(this.#final, record)
             taken[at] = 1
           } catch {
             // Rust reports the unreadable record, and leaves it in the log.

@@ -499,10 +499,7 @@ export class EasypeersProvider {
     this.doc.off('update', this.#onUpdate)
     this.doc.off('afterAllTransactions', this.#afterTransactions)
     // Closing takes a while, and meanwhile the subdocument may get content that is meant for another room.
-    if (this.#parent) {
-      this.doc = copyOf(this.doc)
-      this.#log?.useCopy(this.doc)
-    }
+    if (this.#parent) this.doc = copyOf(this.doc)
     this.#refusal = failure('closed', 'the provider is destroyed')
     this.#settleLoaded()
     if (this.#ownsAwareness) this.awareness.destroy()

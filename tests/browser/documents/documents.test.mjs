@@ -204,12 +204,26 @@ describe('the store', () => {
 
   test('a new viewer finds no deleted text in the store once the document is closed', { timeout }, async () => {
     const { writer, stored } = await withDeletedRemark()
-    const closing = writer.destroy()
-    // An editor may empty its document when it is torn down.
-    text(writer).delete(0, 7)
-    assert.equal(await closing, true)
+    assert.equal(await writer.destroy(), true)
     assert.deepEqual((await stored()).match(/Public|Remark/g), ['Public'])
   })
+
+  for (const [when, prepare] of Object.entries({
+    'while it removes deleted text': async writer => { await saved(writer); text(writer).delete(7, 8) },
+    'with an unsaved deletion': writer => text(writer).delete(7, 8),
+    'while it compacts': async writer => { text(writer).delete(7, 8); await writer.compact(); writer.compact().catch(() => {}) }
+  })) {
+    test(`an editor that empties its document after \`destroy\` loses nothing, ${when}`, { timeout }, async () => {
+      const topic = hex20()
+      const writer = await loaded(open(join(topic)))
+      type(writer, 'Public. Remark.')
+      await prepare(writer)
+      const closing = writer.destroy()
+      text(writer).delete(0, 7)
+      assert.equal(await closing, true)
+      assert.equal(String(text(await loaded(offstage(topic, store.ws)))), 'Public.')
+    })
+  }
 
   test('nor does it get deleted text from an open writer, whose undo still works', { timeout }, async () => {
     const { topic, writer, history, viewing, stored } = await withDeletedRemark()
