@@ -208,7 +208,7 @@ impl Broadcast {
         // Overload makes every repair that slow, so those behind us are still waiting then.
         let is_repair = self.traffic.is_overloaded(now) && now >= self.relinks_until;
         if (!is_missed || is_repair) && (is_wanted || !way.is_fetched) {
-            self.traffic.note(now);
+            self.traffic.note(now, message.is_large());
             self.push(now, neighbors, message, way, Some(link), must_flood);
         }
         if is_wanted {

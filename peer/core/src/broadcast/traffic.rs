@@ -45,6 +45,7 @@ pub(super) struct Traffic {
     /// Broadcasts per second, as of `last_broadcast`.
     pub(super) rate: f32,
     last_broadcast: Mono,
+    is_last_large: bool,
     busy_until: Mono,
     floods_from: Mono,
     saturation: Saturation,
@@ -52,7 +53,8 @@ pub(super) struct Traffic {
 
 impl Traffic {
     /// Counts a new broadcast, ours or another member's.
-    pub(super) fn note(&mut self, now: Mono) {
+    pub(super) fn note(&mut self, now: Mono, is_large: bool) {
+        self.is_last_large = is_large;
         let gap = now.saturating_sub(self.last_broadcast).as_secs_f32();
         self.rate = self.rate * (RATE_WINDOW_S / (RATE_WINDOW_S + gap)) + 1.0 / RATE_WINDOW_S;
         self.last_broadcast = now;
@@ -106,8 +108,11 @@ impl Traffic {
 
     /// The time between two POSITIONS frames at which a large room has fewer of them than
     /// broadcasts. Without it, each of a few broadcasts would take a packet on every link.
+    ///
+    /// A large message has no spare copies, so only positions reveal its loss, and they cost little
+    /// beside it.
     pub(super) fn sparing_turn(&self) -> Duration {
-        match self.is_large() {
+        match self.is_large() && !self.is_last_large {
             true => Duration::from_secs_f32(1.5 / self.rate.max(1.5)),
             false => Duration::ZERO,
         }
@@ -129,7 +134,7 @@ mod tests {
             ..Traffic::default()
         };
         for at in 0..per_second * 10 {
-            traffic.note(Duration::from_secs(1) * at / per_second);
+            traffic.note(Duration::from_secs(1) * at / per_second, false);
         }
         traffic.may_flood(Duration::from_secs(10))
     }
