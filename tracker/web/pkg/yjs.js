@@ -119,6 +119,7 @@ function split(data) {
   return records;
 }
 var YjsLog = class {
+  /** The application's document, and after `close` a copy of it. */
   #doc;
   #origin;
   /** The clock of each client in the log. @type {Map<number, number>} */
@@ -139,11 +140,8 @@ var YjsLog = class {
   #compactions = 0;
   /** Removes deleted content from the log. Only a writer has one, and only if the document does not keep its history. @type {PurgeTimer | undefined} */
   #purges;
-  /** The source of snapshots after `close`, so that they contain no later edit. @type {Y.Doc | undefined} */
-  #final;
   #kept;
   #canWrite;
-  #onUpdate;
   #onObserverError;
   /**
    * @param {Y.Doc} doc
@@ -160,7 +158,7 @@ var YjsLog = class {
     this.#origin = origin;
     if (canWrite && doc.gc) this.#purges = new PurgeTimer(() => kept.compact().catch(() => {
     }));
-    this.#onUpdate = (update, from, _doc, { deleteSet }) => {
+    const onUpdate = (update, from, _doc, { deleteSet }) => {
       if (deleteSet.clients.size > 0 && !this.#isLoading) this.#purges?.onDeletion(from !== origin);
       this.#hasGained ||= from === origin && this.#isMerging;
       if (from === origin ? this.#isMerging : !canWrite) return;
@@ -169,7 +167,8 @@ var YjsLog = class {
       if (from === origin) kept.noticed();
       else kept.changed();
     };
-    doc.on("update", this.#onUpdate);
+    doc.on("update", onUpdate);
+    this.forget = () => doc.off("update", onUpdate);
     if (canWrite && doc.store.clients.size > 0) kept.changed();
   }
   /** Saves the last changes, and resolves to whether that has worked. Later edits only make `saved` false. */
@@ -178,16 +177,8 @@ var YjsLog = class {
     const needsPurge = !!this.#purges?.isOwed;
     this.#purges?.stop();
     this.#purges = void 0;
-    if (needsPurge) this.#final = copyOf(this.#doc);
+    this.#doc = copyOf(this.#doc);
     return this.#kept.close(needsPurge);
-  }
-  /** Stops listening to the document. */
-  forget() {
-    this.#doc.off("update", this.#onUpdate);
-  }
-  /** Finishes closing with a copy of the document, so that nothing later reaches the store. @param {Y.Doc} copy */
-  useCopy(copy) {
-    this.#doc = copy;
   }
   /** Whether loading from the log has changed the document since the last call. */
   takeGain() {
@@ -224,7 +215,7 @@ var YjsLog = class {
   answer(question, data) {
     if (question === "load" || question === "merge") return this.#merge(split(data), question === "load");
     if (question === "unsaved") return this.#unsaved(data[0] === 1);
-    if (question === "snapshot") return Y3.encodeStateAsUpdate(this.#final ?? this.#garbageCollectedCopy());
+    if (question === "snapshot") return Y3.encodeStateAsUpdate(this.#garbageCollectedCopy());
     if (this.#sent !== NOTHING) this.#markSaved([this.#sent]);
     this.#sent = NOTHING;
     return NOTHING;
@@ -248,7 +239,6 @@ var YjsLog = class {
         for (const [at, record] of records.entries()) {
           try {
             Y3.applyUpdate(doc, record, this.#origin);
-            if (this.#final) Y3.applyUpdate(this.#final, record);
             taken[at] = 1;
           } catch {
           }
@@ -1558,10 +1548,7 @@ var EasypeersProvider = class _EasypeersProvider {
     this.#log?.forget();
     this.doc.off("update", this.#onUpdate);
     this.doc.off("afterAllTransactions", this.#afterTransactions);
-    if (this.#parent) {
-      this.doc = copyOf(this.doc);
-      this.#log?.useCopy(this.doc);
-    }
+    if (this.#parent) this.doc = copyOf(this.doc);
     this.#refusal = failure("closed", "the provider is destroyed");
     this.#settleLoaded();
     if (this.#ownsAwareness) this.awareness.destroy();

@@ -515,7 +515,8 @@ impl Peer {
         // that can share an envelope counts as sent at once, and anything else ends the wait.
         let mut calls = vec![call];
         if self.pacer.holds_own() {
-            if stream.is_some() && self.sender.queued_bytes() + data.1.len() < MAX_HELD_BYTES {
+            let bytes = self.sender.queued_bytes().saturating_add(data.1.len());
+            if stream.is_some() && bytes < MAX_HELD_BYTES {
                 calls.clear();
                 self.out
                     .push_back(Output::Answer(call, Ok(Answer::Sent(NO_ID))));
