@@ -97,7 +97,7 @@ impl Members {
             };
             report
                 .candidate_since_ms
-                .is_some_and(|since| Some(rank(since)) < first)
+                .is_some_and(|since| first.is_none_or(|first| rank(since) < first))
         })
     }
 
