@@ -332,11 +332,9 @@ impl Promises {
     /// Checks the promises about messages and writes, once the room has come to rest.
     pub(super) fn check_at_rest(&mut self, room: &Room) {
         if let Some((reader, name)) = self.first_missing(room, Instant::now()) {
-            self.fail(
-                room,
-                Promise::Delivery,
-                &format!("{reader} never reads {name:?}"),
-            );
+            let is_told = room.devices[reader].seen().has_lagged;
+            let what = format!("{reader} never reads {name:?}, lagged: {is_told}");
+            self.fail(room, Promise::Delivery, &what);
         }
         for reader in &room.devices {
             self.check_order(room, reader);
@@ -357,7 +355,8 @@ impl Promises {
                     .positions
                     .get(&writer.activity.run)
                     .copied();
-                if reader.number != writer.number && known != last {
+                // A position whose `send` found no link is still its author's current value.
+                if reader.number != writer.number && known < last {
                     let what = format!("{} lacks the position of {}", reader.number, writer.number);
                     self.fail(room, Promise::Delivery, &what);
                 }
