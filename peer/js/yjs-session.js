@@ -17,7 +17,7 @@
 // *Presence* is the Yjs awareness state, such as a cursor.
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from 'y-protocols/awareness'
 import * as Y from 'yjs'
-import { updateFor } from './yjs-deleted.js'
+import { copyOf, updateFor } from './yjs-deleted.js'
 import { InitialSync } from './yjs-initial-sync.js'
 import { applying, merge } from './yjs-merge.js'
 import { Throttle } from './yjs-throttle.js'
@@ -250,12 +250,12 @@ export class Session {
     const editors = this.#roles.hasKey ? this.#roles.writers().filter(address => this.#editors.has(address)) : [...this.#editors.keys()]
     if (isEmpty(this.#provider.doc) || (!this.#hasEdits && this.#known.size > 0) || editors.some(address => this.#known.get(address)?.hash === this.#ourHash())) return true
     const candidates = new Set([...editors.filter(address => this.#neighbours.has(address)), ...editors])
+    // An editor may empty the document before a second attempt.
+    const doc = candidates.size > 1 ? copyOf(this.#provider.doc) : this.#provider.doc
     let failure
     for (const [at, to] of [...candidates].slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
       if (at > 0 && !this.#isMember(to)) continue
       try {
-        // The provider of a subdocument may have switched to a copy since the last attempt.
-        const { doc } = this.#provider
         const vector = Y.encodeStateVector(doc)
         const { result } = await this.#edits.send(updateFor(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() })
         if (result !== 'delivered') throw new Error(`the receipt of ${to} is "${result}"`)

@@ -460,6 +460,23 @@ describe('the provider', () => {
     await fails(viewer, 'diverged')
   })
 
+  test('a second attempt to hand a document over has no edit from after `destroy`', { timeout }, async () => {
+    // The first attempt goes to either of the two.
+    for (const leaving of [0, 1]) {
+      const topic = hex20()
+      const writer = await loaded(open(join(topic), {}))
+      const others = [await loaded(open(join(topic), {})), await loaded(open(join(topic), {}))]
+      for (const other of others) type(other, 'a')
+      for (const provider of [writer, ...others]) await has(provider, 'aa')
+      others.splice(leaving, 1)[0].destroy()
+      type(writer, 'b')
+      const closing = writer.destroy()
+      text(writer).delete(0, 2)
+      assert.equal(await closing, true)
+      assert.equal(String(text(others[0])), 'aab')
+    }
+  })
+
   test("Yjs's own cleanup of formatting is no edit of a viewer", { timeout }, async () => {
     const [topic, key] = [hex20(), Easypeers.newKey()]
     const viewer = open(join(topic, { key: join(topic, { key }).viewKey }), {})
