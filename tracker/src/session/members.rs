@@ -1,24 +1,21 @@
-//! Keeps the [`Roster`] of this node, and lists the users of a room for an application's backend.
+//! Keeps the [`Roster`] of this node, and collects the users of a room from the other nodes.
 //!
 //! In a cluster, each node knows only its own clients. The node that is asked for a list asks all
 //! other nodes over the bus. It returns no list unless each of them has replied, because a backend
 //! would lock the missing users out.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use easypeers_proto::InfoHash;
 use easypeers_proto::cluster::NodeId;
-use easypeers_proto::{InfoHash, PeerId};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use crate::cluster::signal::Signal;
 use crate::cluster::state::{Node, lock};
 use crate::core::roster::Roster;
-use crate::session::connection::Connection;
-use crate::session::state::TrackerState;
-use crate::settings::token::accounts::User;
 
 /// How long the other nodes have to reply.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -51,7 +48,7 @@ impl Drop for Question<'_> {
 
 impl Members {
     /// Returns the room's users at all other nodes, or `None` if some may be missing.
-    async fn ask_others(&self, node: &Node, room: InfoHash) -> Option<Users> {
+    pub(super) async fn ask_others(&self, node: &Node, room: InfoHash) -> Option<Users> {
         if !node.knows_all_nodes() {
             return None;
         }
@@ -95,54 +92,5 @@ impl Members {
             let _ = replies.try_send((from, users));
         }
         true
-    }
-}
-
-impl TrackerState {
-    /// The ids of the room's users, without those that have been removed. It is `None` if this node
-    /// cannot ask all nodes of its cluster.
-    pub(crate) async fn users_in(&self, room: InfoHash) -> Option<BTreeSet<String>> {
-        let mut users = match self.node() {
-            Some(node) => self.members.ask_others(node, room).await?,
-            None => Vec::new(),
-        };
-        users.extend(lock(&self.members.roster).users(room));
-        let users = users.into_iter().map(|(id, issued_ms)| User {
-            id,
-            room,
-            issued_ms,
-            can_write: false,
-        });
-        let removals = self.removals.table();
-        let admitted = users.filter(|user| removals.voiding(user).is_none());
-        Some(admitted.map(|user| user.id).collect())
-    }
-
-    /// Gives a peer its seat, if its connection has a user token.
-    pub(super) fn take_seat(&self, connection: &Connection, peer: PeerId) {
-        if let Some(user) = connection.grant().user() {
-            lock(&self.members.roster).on_announce(user, peer, connection.id());
-        }
-    }
-
-    /// Ends the seat of a peer that says goodbye, also at nodes where it was connected before.
-    pub(super) fn give_up_seat(&self, connection: &Connection, peer: PeerId) {
-        let Some(user) = connection.grant().user() else {
-            return;
-        };
-        lock(&self.members.roster).on_goodbye(user, peer);
-        if let Some(node) = self.node() {
-            node.signal_all(Signal::Goodbye(user.room, peer, &user.id));
-        }
-    }
-
-    /// Keeps the seat of a peer that has left its swarm without a goodbye.
-    pub(super) fn reserve_seat(&self, connection: &Connection, peer: PeerId) {
-        let Some(user) = connection.grant().user() else {
-            return;
-        };
-        if !lock(&self.members.roster).on_loss(user, peer, connection.id(), self.clock.now_ms()) {
-            self.metrics.absent_users_dropped.inc();
-        }
     }
 }

@@ -19,6 +19,7 @@ pub(crate) mod protocols;
 mod refusals;
 mod removal_log;
 mod removals;
+mod seats;
 mod sending;
 pub(crate) mod state;
 mod throttle;

@@ -90,6 +90,38 @@ pub(super) struct Fetch {
     pub(super) count: Option<u64>,
 }
 
+/// How the messages of one log reach us.
+#[derive(Debug, Default)]
+pub(super) struct Path {
+    /// The author keeps sending.
+    pub(super) is_stream: bool,
+    pub(super) source: Option<LinkId>,
+    /// The previous source, which goes on sending until we have told the new one.
+    pub(super) former: Option<LinkId>,
+    /// The source had the messages up to this number before we chose it.
+    pub(super) owed_after: u64,
+    /// A source that had the next message and did not send it. That is a fault unless the message
+    /// is old or has ended the stream.
+    pub(super) suspect: Option<LinkId>,
+    /// The cost of the path by which the newest message came.
+    pub(super) cost: u32,
+    /// The number of the last message that cost more than the one before it. A neighbour's cost
+    /// counts only from this message on, because it may have come through us before. That prevents
+    /// loops, as in DSDV (Perkins and Bhagwat, 1994).
+    pub(super) rose_at: u64,
+}
+
+impl Path {
+    /// What we want from the neighbour on this link.
+    pub(super) fn wish(&self, link: LinkId) -> Wish {
+        match self.source {
+            None => Wish::Open,
+            Some(source) if source == link || self.former == Some(link) => Wish::Send,
+            Some(_) => Wish::Stop,
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Log {
     /// `None` until we have verified a message.
@@ -113,7 +145,7 @@ pub(super) struct Log {
     pub(super) born_ms: u64,
     pub(super) changed: Mono,
     pub(super) remotes: Map<LinkId, Remote>,
-    pub(super) path: super::paths::Path,
+    pub(super) path: Path,
     pub(super) fetch: Option<Fetch>,
     /// Since when we have lacked a message without getting any closer to it.
     pub(super) stuck_since: Option<Mono>,

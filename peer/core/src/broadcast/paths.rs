@@ -30,38 +30,6 @@ const MIN_SAVING: u32 = 2;
 /// neighbours have them already.
 const MAX_FLOODED_LINKS: usize = 8;
 
-/// How the messages of one log reach us.
-#[derive(Debug, Default)]
-pub(super) struct Path {
-    /// The author keeps sending.
-    pub(super) is_stream: bool,
-    pub(super) source: Option<LinkId>,
-    /// The previous source, which goes on sending until we have told the new one.
-    pub(super) former: Option<LinkId>,
-    /// The source had the messages up to this number before we chose it.
-    pub(super) owed_after: u64,
-    /// A source that had the next message and did not send it. That is a fault unless the message
-    /// is old or has ended the stream.
-    pub(super) suspect: Option<LinkId>,
-    /// The cost of the path by which the newest message came.
-    pub(super) cost: u32,
-    /// The number of the last message that cost more than the one before it. A neighbour's cost
-    /// counts only from this message on, because it may have come through us before. That prevents
-    /// loops, as in DSDV (Perkins and Bhagwat, 1994).
-    rose_at: u64,
-}
-
-impl Path {
-    /// What we want from the neighbour on this link.
-    pub(super) fn wish(&self, link: LinkId) -> Wish {
-        match self.source {
-            None => Wish::Open,
-            Some(source) if source == link || self.former == Some(link) => Wish::Send,
-            Some(_) => Wish::Stop,
-        }
-    }
-}
-
 /// Whether a message follows its predecessor soon enough to take the author's own paths. A manifest
 /// never does, because each neighbour that gets it from the author fetches all pieces from there.
 fn continues_stream(message: &Signed) -> bool {
