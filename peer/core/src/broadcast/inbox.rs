@@ -29,6 +29,10 @@ const FULL_MERGE_TIME: Duration = Duration::from_millis(500);
 /// The longest merge.
 const MAX_MERGE_TIME: Duration = Duration::from_secs(5);
 
+/// The most merged messages that are delivered at once, and the pause before the next ones. The
+/// application must get to read in between, because only a few thousand may be unread.
+const PORTION: (usize, Duration) = (1024, Duration::from_millis(50));
+
 /// A broadcast for the application.
 #[derive(Debug)]
 pub struct Delivery {
@@ -72,6 +76,8 @@ struct Merge {
     began: Mono,
     /// The merge lasts at least until then.
     until: Mono,
+    /// When the next portion is due, once the first has been delivered.
+    next_portion: Option<Mono>,
     /// The logs that take part.
     logs: Vec<LogId>,
     held: Vec<Delivery>,
@@ -143,7 +149,11 @@ impl Inbox {
     /// Delivers a message whose turn in its lane has come, unless it takes part in a merge.
     fn deliver(&mut self, now: Mono, id: LogId, new: Delivery, out: &mut Vec<Output>) {
         match &mut self.merge {
-            Some(merge) if now < merge.began + FULL_MERGE_TIME || merge.logs.contains(&id) => {
+            Some(merge)
+                if now < merge.began + FULL_MERGE_TIME
+                    || merge.next_portion.is_some()
+                    || merge.logs.contains(&id) =>
+            {
                 merge
                     .logs
                     .extend(Some(id).filter(|id| !merge.logs.contains(id)));
@@ -162,6 +172,7 @@ impl Inbox {
         let merge = self.merge.get_or_insert_with(|| Merge {
             began: now,
             until,
+            next_portion: None,
             logs: Vec::new(),
             held: Vec::new(),
         });
@@ -190,19 +201,28 @@ impl Inbox {
     /// When the merge ends, unless more messages are awaited by then.
     fn end(&self) -> Option<Mono> {
         let merge = self.merge.as_ref()?;
-        Some(match self.awaited.is_empty() {
+        Some(merge.next_portion.unwrap_or(match self.awaited.is_empty() {
             true => merge.until,
             false => merge.began + MAX_MERGE_TIME,
-        })
+        }))
     }
 
-    /// Ends the merge if it is due by this time, or holds too much.
+    /// Delivers the next portion of the merge if that is due by this time. It delivers all if the
+    /// merge holds too much, or if `until` is [`Mono::MAX`].
     pub(super) fn end_merge(&mut self, until: Mono, out: &mut Vec<Output>) {
-        let is_due = self.end() <= Some(until) || self.bytes > MAX_BYTES;
-        if let Some(Merge { held, .. }) = self.merge.take_if(|_| is_due) {
-            let bytes = held.iter().map(Delivery::weight).sum();
-            self.bytes = self.bytes.saturating_sub(bytes);
-            out.extend(held.into_iter().map(Output::Deliver));
+        let is_forced = until == Mono::MAX || self.bytes > MAX_BYTES;
+        let is_due = self.end() <= Some(until) || is_forced;
+        let Some(mut merge) = self.merge.take_if(|_| is_due) else {
+            return;
+        };
+        let mut held = std::mem::take(&mut merge.held).into_iter();
+        for delivery in (held.by_ref()).take(if is_forced { usize::MAX } else { PORTION.0 }) {
+            self.bytes = self.bytes.saturating_sub(delivery.weight());
+            out.push(Output::Deliver(delivery));
+        }
+        if held.len() > 0 {
+            (merge.held, merge.next_portion) = (held.collect(), Some(until + PORTION.1));
+            self.merge = Some(merge);
         }
     }
 

@@ -70,6 +70,19 @@ fn a_minute_of_fifty_values_a_second_arrives_within_three_seconds_of_the_first_l
 
 #[test]
 #[ignore = "slow"]
+fn more_missed_values_than_may_be_unread_all_reach_a_prompt_reader() {
+    on_both_transports(None, async |room| {
+        let [anna, ben, _chloe] = room.fill().await;
+        ben.go_away();
+        let numbers = anna.count("chat", 6000, ms(20)).await;
+        bring_back(&ben).await;
+        assert_eq!(ben.read("chat").len(), numbers.len());
+        ben.assert_chat(&numbers);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
 fn positions_do_not_push_a_line_out() {
     on_both_transports(None, async |room| {
         let [anna, ben, _chloe] = room.fill().await;
