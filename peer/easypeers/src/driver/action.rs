@@ -102,7 +102,10 @@ pub(super) enum Count {
     Sent,
     /// A link, message or frame that was refused.
     Rejected,
-    /// This many messages were dropped because a neighbour read too slowly, or because a limit of
-    /// the bridge to Easypeers 1 was exceeded.
+    /// This many messages were not passed on, because a neighbour read too slowly or is a peer of
+    /// Easypeers 1. Our own application has missed nothing.
+    Unsent(u64),
+    /// This many messages from Easypeers 1 were dropped, because they exceeded a limit of the
+    /// bridge.
     Dropped(u64),
 }

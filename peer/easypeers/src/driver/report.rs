@@ -84,7 +84,7 @@ pub(super) struct Report {
     /// Whether we have logged that no tracker answers, and no tracker has answered since.
     has_warned_of_trackers: bool,
     timeout: Duration,
-    /// How many messages were dropped for slow neighbours since the last `Event::Lagged`.
+    /// How many messages of Easypeers 1 were dropped since the last `Event::Lagged`.
     lagged: u64,
     /// How many incomplete large messages have already been counted as dropped.
     lost: u64,
@@ -150,7 +150,11 @@ impl Report {
         match count {
             Count::Sent => self.stats.messages_sent += 1,
             Count::Rejected => self.stats.rejected += 1,
-            Count::Dropped(0) => {}
+            Count::Unsent(0) => {}
+            Count::Unsent(unsent) => {
+                self.stats.dropped += unsent;
+                self.update_view();
+            }
             Count::Dropped(dropped) => {
                 self.stats.dropped += dropped;
                 self.lagged += dropped;
@@ -497,8 +501,9 @@ mod tests {
     #[tokio::test]
     async fn what_was_dropped_is_told_with_the_next_view() {
         let (mut report, mut events) = report();
-        report.count(Count::Dropped(0));
+        report.count(Count::Unsent(0));
         assert_eq!(report.deadline(), None);
+        report.count(Count::Unsent(4));
         report.count(Count::Dropped(2));
         report.count(Count::Dropped(1));
         assert!(report.deadline().is_some());

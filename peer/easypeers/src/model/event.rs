@@ -184,9 +184,8 @@ pub enum Event {
     Message(Message),
     /// The state or its reason changed.
     State(Status),
-    /// At least this many events or messages were lost, because the application or a neighbour was
-    /// too slow. If this peer was away for five minutes, the number is unknown, and we
-    /// report it as 1.
+    /// At least this many events or messages were lost, because the application was too slow or no
+    /// neighbour had them any more. If the number is unknown, it is 1.
     Lagged(u64),
     /// A member is in the room. It has either just joined, or was there before this peer.
     Join(Member),

@@ -73,7 +73,7 @@ pub struct Stats {
     pub duplicates: u64,
     /// Links, messages and frames refused: bad proofs, wrong lengths, replays.
     pub rejected: u64,
-    /// Messages dropped because a neighbour was too slow.
+    /// Messages that were not passed on because a neighbour was too slow. It fetches them later.
     pub dropped: u64,
     /// Requests for new links that were dropped because a neighbour forwarded too many of them. A
     /// few are normal in a small room.

@@ -221,7 +221,7 @@ impl Membership {
             }
             Turn::Held => links.hold(to, frame, class),
         };
-        self.io.report.count(Count::Dropped(dropped));
+        self.io.report.count(Count::Unsent(dropped));
     }
 
     pub(super) fn deliver(&mut self, mut message: Message) {

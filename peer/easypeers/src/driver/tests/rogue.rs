@@ -1,6 +1,5 @@
 //! A member with all keys that sends whatever a test wants.
 
-use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -329,8 +328,8 @@ async fn a_forged_acknowledgement_is_refused() {
     );
 }
 
-/// Its link is closed, and the others are not delayed. Its queue is bounded until then, and the
-/// application gets `Lagged`.
+/// Its link is closed, and the others are not delayed. Its queue is bounded until then. The
+/// sender has missed nothing, so it gets no `Lagged`.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn a_neighbour_that_stops_reading_is_closed() {
@@ -356,22 +355,20 @@ async fn a_neighbour_that_stops_reading_is_closed() {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
-    let (is_told, mut is_closed) = (Cell::new(false), false);
     // On a busy machine, silence would end the link before its queue is full.
     let pinging = async {
-        while !is_told.get() {
+        while handle.stats().dropped == 0 {
             stalled.ping().await;
             tokio::time::sleep(second).await;
         }
     };
-    let told_and_closed = honest.event(|event| {
-        is_told.set(is_told.get() || matches!(event, Event::Lagged(_)));
-        is_closed |= event == Event::Disconnect(stalled.address());
-        (is_told.get() && is_closed).then_some(())
+    let closed = honest.event(|event| {
+        assert!(!matches!(event, Event::Lagged(_)));
+        (event == Event::Disconnect(stalled.address())).then_some(())
     });
     tokio::select! {
         never = sending => never,
-        _ = async { tokio::join!(pinging, told_and_closed) } => {}
+        _ = async { tokio::join!(pinging, closed) } => {}
     }
     honest.handle.send("the end").await.unwrap();
     tokio::time::timeout(TEST_TIMEOUT, receiving)

@@ -340,7 +340,7 @@ impl V1Bridge {
             _ => None,
         };
         let Some(text) = text else {
-            return Some(Action::Count(Count::Dropped(1)));
+            return Some(Action::Count(Count::Unsent(1)));
         };
         let me = self.credentials.address;
         let ours = signed.origin == self.credentials.identity.address();
@@ -450,7 +450,7 @@ impl V1Bridge {
     /// loss.
     fn certify(&self, work: Work) -> Result<(), Action> {
         let queued = self.work.try_send(work);
-        queued.map_err(|_| Action::Count(Count::Dropped(1)))
+        queued.map_err(|_| Action::Count(Count::Unsent(1)))
     }
 }
 

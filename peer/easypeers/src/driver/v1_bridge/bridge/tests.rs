@@ -124,7 +124,7 @@ fn texts_of_members_are_certified_for_v1_neighbours() {
     assert_eq!(text, "hello");
     let bytes = sign(Kind::Broadcast, Content::Binary, &[1]);
     let dropped = bridge.bridge(&bytes, &[(LINK, NEIGHBOR)]);
-    assert!(matches!(dropped, Some(Action::Count(Count::Dropped(1)))));
+    assert!(matches!(dropped, Some(Action::Count(Count::Unsent(1)))));
 }
 
 #[test]
