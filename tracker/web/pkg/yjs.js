@@ -606,11 +606,11 @@ var Session = class {
     const editors = this.#roles.hasKey ? this.#roles.writers().filter((address) => this.#editors.has(address)) : [...this.#editors.keys()];
     if (isEmpty(this.#provider.doc) || !this.#hasEdits && this.#known.size > 0 || editors.some((address) => this.#known.get(address)?.hash === this.#ourHash())) return true;
     const candidates = /* @__PURE__ */ new Set([...editors.filter((address) => this.#neighbours.has(address)), ...editors]);
+    const doc = candidates.size > 1 ? copyOf(this.#provider.doc) : this.#provider.doc;
     let failure2;
     for (const [at, to] of [...candidates].slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
       if (at > 0 && !this.#isMember(to)) continue;
       try {
-        const { doc } = this.#provider;
         const vector = Y4.encodeStateVector(doc);
         const { result } = await this.#edits.send(updateFor(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() });
         if (result !== "delivered") throw new Error(`the receipt of ${to} is "${result}"`);
