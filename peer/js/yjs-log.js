@@ -6,6 +6,7 @@
 // known to have, including the edits of other members. That way, every saved edit can be applied.
 import * as Y from 'yjs'
 import { PurgeTimer, copyOf, hasDeletedContent } from './yjs-deleted.js'
+import { FrozenDoc, isInTransaction } from './yjs-frozen.js'
 import { applying, merge } from './yjs-merge.js'
 
 /** @typedef {Map<number, { clock: number, len: number }[]>} Deletions The deleted ranges of each Yjs client. */
@@ -41,8 +42,8 @@ function split (data) {
 }
 
 export class YjsLog {
-  /** The application's document, and after `close` a copy of it. */
-  #doc
+  /** Has the application's document, and after `close` what that was at the time. @type {{ doc: Y.Doc }} */
+  #source
   #origin
   /** The clock of each client in the log. @type {Map<number, number>} */
   #clocks = new Map()
@@ -77,7 +78,7 @@ export class YjsLog {
     this.#kept = kept
     this.#canWrite = canWrite
     this.#onObserverError = onObserverError
-    this.#doc = doc
+    this.#source = { doc }
     this.#origin = origin
     // A failure is reported as an error of the store, and closing or the next deletion tries again.
     if (canWrite && doc.gc) this.#purges = new PurgeTimer(() => kept.compact().catch(() => {}))
@@ -98,16 +99,25 @@ export class YjsLog {
     if (canWrite && doc.store.clients.size > 0) kept.changed()
   }
 
+  get #doc () { return this.#source.doc }
+
   /** Saves the last changes, and resolves to whether that has worked. Later edits only make `saved` false. */
   close () {
+    if (this.#canWrite && !this.#isClosed && isInTransaction(this.#doc)) {
+      this.#updates.push(this.lacking())
+      this.#kept.changed()
+    }
     this.#isClosed = true
     const needsPurge = !!this.#purges?.isOwed
     this.#purges?.stop()
     this.#purges = undefined
-    // Closing takes a while, and an editor may empty the document meanwhile. Nothing of that may reach the store.
-    this.#doc = copyOf(this.#doc)
-    return this.#kept.close(needsPurge)
+    if (!this.#canWrite) return this.#kept.close()
+    const frozen = this.#source = new FrozenDoc(this.#doc, this.#origin, needsPurge || this.#compactions > 0 || !this.#kept.isSaved)
+    return this.#kept.close(needsPurge).finally(frozen.release)
   }
+
+  /** Finishes closing with a copy of the document, so that nothing from the log reaches the original. @param {Y.Doc} doc */
+  useCopy (doc) { this.#source = { doc } }
 
   /** Whether loading from the log has changed the document since the last call. */
   takeGain () {

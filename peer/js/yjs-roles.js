@@ -5,6 +5,13 @@
 
 /** @typedef {{ canWrite: boolean, meta?: unknown }} Context */
 
+/**
+ * Documents with edits that were refused, each with the view key of its room. Yjs cannot take an edit back, so such a document is
+ * never connected for a logged-in writer of that room.
+ * @type {WeakMap<import('yjs').Doc, string | null | undefined>}
+ */
+export const withRefusedEdits = new WeakMap()
+
 export class Roles {
   #peer
   /** The first digits of the room's public key, which follow `view1-` in the view key. */

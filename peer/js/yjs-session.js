@@ -17,7 +17,8 @@
 // *Presence* is the Yjs awareness state, such as a cursor.
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from 'y-protocols/awareness'
 import * as Y from 'yjs'
-import { copyOf, updateFor } from './yjs-deleted.js'
+import { updateFor } from './yjs-deleted.js'
+import { FrozenDoc, isInTransaction } from './yjs-frozen.js'
 import { InitialSync } from './yjs-initial-sync.js'
 import { applying, merge } from './yjs-merge.js'
 import { Throttle } from './yjs-throttle.js'
@@ -221,6 +222,7 @@ export class Session {
   close (peerStays, handsOver) {
     const { awareness } = this.#provider
     this.#sendEdits()
+    if (isInTransaction(this.#provider.doc)) [this.#hash, this.#hasEdits] = [null, true]
     const handedOver = handsOver && this.#handOver()
     if (peerStays) this.#sendPresence(new Map())
     this.#isOpen = false
@@ -250,12 +252,18 @@ export class Session {
     const editors = this.#roles.hasKey ? this.#roles.writers().filter(address => this.#editors.has(address)) : [...this.#editors.keys()]
     if (isEmpty(this.#provider.doc) || (!this.#hasEdits && this.#known.size > 0) || editors.some(address => this.#known.get(address)?.hash === this.#ourHash())) return true
     const candidates = new Set([...editors.filter(address => this.#neighbours.has(address)), ...editors])
-    // An editor may empty the document before a second attempt.
-    const doc = candidates.size > 1 ? copyOf(this.#provider.doc) : this.#provider.doc
+    // The first attempt reads the document at once.
+    const frozen = candidates.size > 1 ? new FrozenDoc(this.#provider.doc, this.#provider, true) : undefined
+    return this.#offer([...candidates], frozen ?? this.#provider).finally(frozen?.release)
+  }
+
+  /** Tries these members in turn, and resolves to whether one has taken the document. @param {string[]} candidates @param {{ doc: Y.Doc }} source */
+  async #offer (candidates, source) {
     let failure
-    for (const [at, to] of [...candidates].slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
+    for (const [at, to] of candidates.slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
       if (at > 0 && !this.#isMember(to)) continue
       try {
+        const { doc } = source
         const vector = Y.encodeStateVector(doc)
         const { result } = await this.#edits.send(updateFor(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() })
         if (result !== 'delivered') throw new Error(`the receipt of ${to} is "${result}"`)

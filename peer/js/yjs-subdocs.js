@@ -3,6 +3,8 @@
 // As Yjs intends, a subdocument gets one only when it is *loaded*: it was created here, has `autoLoad`, or the application has called
 // `load()`. Editing it loads it too. A subdocument that the application gives a provider of its own is left to that one.
 import * as Y from 'yjs'
+import { updateFor } from './yjs-deleted.js'
+import { withRefusedEdits } from './yjs-roles.js'
 import { isEmpty } from './yjs-session.js'
 
 /** @typedef {import('yjs').Doc} Doc */
@@ -98,9 +100,13 @@ export class Subdocs {
     }
     for (const subdoc of removed) {
       // `subdoc.destroy()` replaces it by an unloaded one with the same guid, and its last edits still count.
-      if ([...added].some(({ guid }) => guid === subdoc.guid) && !isEmpty(subdoc)) this.#provide(subdoc)
+      const next = isEmpty(subdoc) ? undefined : [...added].find(({ guid }) => guid === subdoc.guid)
+      if (next) this.#provide(subdoc)
+      // Without a connection, those edits move into the new document, which loads it.
+      const moves = !!next && !this.#parent.connected && this.#providers.get(subdoc)?.saved === false && !withRefusedEdits.has(subdoc)
       subdoc.off('update', this.#onEdit)
-      this.release(subdoc)
+      this.release(subdoc, moves)
+      if (moves) Y.applyUpdate(next, updateFor(subdoc))
     }
     this.#updateSoon()
   }
@@ -141,12 +147,13 @@ export class Subdocs {
     this.#onEdited()
   }
 
-  /** Ends the provider of a subdocument. @param {Doc} subdoc */
-  release (subdoc) {
+  /** Ends the provider of a subdocument. @param {Doc} subdoc @param {boolean} haveEditsMoved */
+  release (subdoc, haveEditsMoved = false) {
     const closing = this.#providers.get(subdoc)?.destroy()
     if (!closing) return
     this.#providers.delete(subdoc)
     owners.delete(subdoc)
+    if (haveEditsMoved) return
     this.#closing.add(closing)
     closing.finally(() => {
       this.#closing.delete(closing)

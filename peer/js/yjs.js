@@ -17,6 +17,7 @@ import { HEALTH, createHealth } from './health.js'
 import { copyOf, updateFor } from './yjs-deleted.js'
 import { YjsLog } from './yjs-log.js'
 import { applying } from './yjs-merge.js'
+import { withRefusedEdits } from './yjs-roles.js'
 import { Session, isEmpty } from './yjs-session.js'
 import { Subdocs, claim } from './yjs-subdocs.js'
 
@@ -33,13 +34,6 @@ const REFUSAL_CODES = ['no_store', 'wrong_secret', 'bad_token', 'forbidden', 'de
 
 /** The awareness of the last provider that each document has had. @type {WeakMap<import('yjs').Doc, Awareness>} */
 const lastAwareness = new WeakMap()
-
-/**
- * Documents with edits that were refused, each with the view key of its room. Yjs cannot take an edit back, so such a document is
- * never connected for a logged-in writer of that room.
- * @type {WeakMap<import('yjs').Doc, string | null | undefined>}
- */
-const withRefusedEdits = new WeakMap()
 
 /**
  * For each peer, the last provider that has connected under each name. It stays listed until it has closed, and that of a subdocument until
@@ -499,7 +493,10 @@ export class EasypeersProvider {
     this.doc.off('update', this.#onUpdate)
     this.doc.off('afterAllTransactions', this.#afterTransactions)
     // Closing takes a while, and meanwhile the subdocument may get content that is meant for another room.
-    if (this.#parent) this.doc = copyOf(this.doc)
+    if (this.#parent) {
+      this.doc = copyOf(this.doc)
+      this.#log?.useCopy(this.doc)
+    }
     this.#refusal = failure('closed', 'the provider is destroyed')
     this.#settleLoaded()
     if (this.#ownsAwareness) this.awareness.destroy()

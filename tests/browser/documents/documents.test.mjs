@@ -225,7 +225,37 @@ describe('the store', () => {
     })
   }
 
-  test('nor does it get deleted text from an open writer, whose undo still works', { timeout }, async () => {
+  test('nor does one that first destroys the document', { timeout }, async () => {
+    const topic = hex20()
+    const writer = await loaded(open(join(topic)))
+    const words = text(writer)
+    type(writer, 'Public. Remark.')
+    words.delete(7, 8)
+    writer.doc.destroy()
+    words.delete(0, 7)
+    assert.equal(await writer.destroy(), true)
+    assert.equal(String(text(await loaded(offstage(topic, store.ws)))), 'Public.')
+  })
+
+  test('`destroy` inside a transaction or an observer keeps that edit', { timeout }, async () => {
+    for (const [keep, isInObserver] of [[true, true], [true, false], [false, true], [false, false]]) {
+      const topic = hex20()
+      const writer = await loaded(open(join(topic), { keep }))
+      const other = keep ? undefined : await loaded(open(join(topic), {}))
+      type(other ?? writer, 'A')
+      await (keep ? saved(writer) : has(writer, 'A'))
+      let closing
+      if (isInObserver) text(writer).observe(() => { closing = writer.destroy() })
+      writer.doc.transact(() => {
+        type(writer, 'B')
+        if (!isInObserver) closing = writer.destroy()
+      })
+      assert.equal(await closing, true)
+      assert.equal(String(text(other ?? await loaded(offstage(topic, store.ws)))), 'AB')
+    }
+  })
+
+  test('a new viewer gets no deleted text from an open writer, whose undo still works', { timeout }, async () => {
     const { topic, writer, history, viewing, stored } = await withDeletedRemark()
     const viewer = open(join(topic, viewing), {}, new Y.Doc({ gc: false }))
     await has(viewer, 'Public.')
@@ -344,6 +374,19 @@ describe('subdocuments', () => {
     await fails(author, 'invalid_argument')
     assert.equal(await author.peer.request('host', 'buzz'), 'mine')
     assert.deepEqual([author.saved, await author.destroy()], [false, false])
+  })
+
+  test('one that is edited and unloaded while its parent is disconnected is saved later', { timeout }, async () => {
+    const topic = hex20()
+    const author = await loaded(open(join(topic)))
+    const page = addPage(author, 'first')
+    await author.disconnect()
+    type(page, ' second')
+    page.doc.destroy()
+    assert.equal(author.saved, false)
+    author.connect()
+    assert.deepEqual([await author.destroy(), author.codes], [true, []])
+    assert.equal(String(text(await loadPage(offstage(topic, store.ws)))), 'first second')
   })
 
   const reopenings = {
