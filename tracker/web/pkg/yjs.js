@@ -1,7 +1,7 @@
 // peer/js/yjs.js
 import Easypeers from "easypeers";
 import { Awareness } from "y-protocols/awareness";
-import { applyUpdate as applyUpdate4, snapshot as snapshot3 } from "yjs";
+import { applyUpdate as applyUpdate5, snapshot as snapshot3 } from "yjs";
 
 // peer/js/health.js
 var HEALTH = /* @__PURE__ */ Symbol.for("easypeers health");
@@ -77,6 +77,31 @@ var PurgeTimer = class {
 // peer/js/yjs-log.js
 import * as Y3 from "yjs";
 
+// peer/js/yjs-frozen.js
+var isInTransaction = (doc) => doc._transactionCleanups.length > 0;
+var FrozenDoc = class {
+  /**
+   * @param {import('yjs').Doc} doc
+   * @param {unknown} origin marks the updates of the room and the store, which need no copy
+   * @param {boolean} isUnsaved whether to copy a document that is destroyed, because that one reports no more edits
+   */
+  constructor(doc, origin, isUnsaved) {
+    this.doc = doc;
+    const copy = () => {
+      this.release();
+      this.doc = copyOf(doc);
+    };
+    const onTransaction = (transaction) => transaction.origin === origin || copy();
+    this.release = () => {
+      doc.off("beforeTransaction", onTransaction);
+      doc.off("destroy", copy);
+    };
+    doc.on("beforeTransaction", onTransaction);
+    if (isUnsaved) doc.on("destroy", copy);
+    if (doc._transaction || isUnsaved && doc.isDestroyed !== false) copy();
+  }
+};
+
 // peer/js/yjs-merge.js
 import * as Y2 from "yjs";
 function merge(updates) {
@@ -119,8 +144,8 @@ function split(data) {
   return records;
 }
 var YjsLog = class {
-  /** The application's document, and after `close` a copy of it. */
-  #doc;
+  /** Has the application's document, and after `close` what that was at the time. @type {{ doc: Y.Doc }} */
+  #source;
   #origin;
   /** The clock of each client in the log. @type {Map<number, number>} */
   #clocks = /* @__PURE__ */ new Map();
@@ -154,7 +179,7 @@ var YjsLog = class {
     this.#kept = kept;
     this.#canWrite = canWrite;
     this.#onObserverError = onObserverError;
-    this.#doc = doc;
+    this.#source = { doc };
     this.#origin = origin;
     if (canWrite && doc.gc) this.#purges = new PurgeTimer(() => kept.compact().catch(() => {
     }));
@@ -171,14 +196,26 @@ var YjsLog = class {
     this.forget = () => doc.off("update", onUpdate);
     if (canWrite && doc.store.clients.size > 0) kept.changed();
   }
+  get #doc() {
+    return this.#source.doc;
+  }
   /** Saves the last changes, and resolves to whether that has worked. Later edits only make `saved` false. */
   close() {
+    if (this.#canWrite && !this.#isClosed && isInTransaction(this.#doc)) {
+      this.#updates.push(this.lacking());
+      this.#kept.changed();
+    }
     this.#isClosed = true;
     const needsPurge = !!this.#purges?.isOwed;
     this.#purges?.stop();
     this.#purges = void 0;
-    this.#doc = copyOf(this.#doc);
-    return this.#kept.close(needsPurge);
+    if (!this.#canWrite) return this.#kept.close();
+    const frozen = this.#source = new FrozenDoc(this.#doc, this.#origin, needsPurge || this.#compactions > 0 || !this.#kept.isSaved);
+    return this.#kept.close(needsPurge).finally(frozen.release);
+  }
+  /** Finishes closing with a copy of the document, so that nothing from the log reaches the original. @param {Y.Doc} doc */
+  useCopy(doc) {
+    this.#source = { doc };
   }
   /** Whether loading from the log has changed the document since the last call. */
   takeGain() {
@@ -323,6 +360,43 @@ var YjsLog = class {
   }
 };
 
+// peer/js/yjs-roles.js
+var withRefusedEdits = /* @__PURE__ */ new WeakMap();
+var Roles = class {
+  #peer;
+  /** The first digits of the room's public key, which follow `view1-` in the view key. */
+  #keyPrefix;
+  /** @param {import('easypeers').Easypeers} peer */
+  constructor(peer) {
+    this.#peer = peer;
+    this.#keyPrefix = peer.viewKey?.slice(6, 38);
+    this.hasKey = !!this.#keyPrefix;
+    this.canWrite = peer.canWrite;
+  }
+  /** The other members that can write. */
+  writers() {
+    return this.#peer.members().filter(({ canWrite }) => canWrite).map(({ address }) => address);
+  }
+  /**
+   * Returns the `meta` that binds an edit to this room. Without it, a viewer could replay edits that a writer has signed in another topic.
+   * @param {number[]} hash the hash of the document, in a message for viewers
+   */
+  meta(...hash) {
+    return this.#keyPrefix && [this.#peer.identifier + this.#keyPrefix, ...hash];
+  }
+  /** Whether edits come from a writer, and are meant for this room. @param {Context} facts */
+  accepts({ canWrite, meta }) {
+    return !this.hasKey || canWrite && Array.isArray(meta) && meta[0] === this.meta()?.[0];
+  }
+  /** Returns the document's hash from an accepted message, if the message has one. @param {Context} facts @returns {number | undefined} */
+  hashIn({ meta }) {
+    return this.hasKey ? (
+      /** @type {number[]} */
+      meta[1]
+    ) : void 0;
+  }
+};
+
 // peer/js/yjs-session.js
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from "y-protocols/awareness";
 import * as Y4 from "yjs";
@@ -396,42 +470,6 @@ var Throttle = class {
       await Promise.all([this.#work(), new Promise((resolve) => setTimeout(resolve, this.#intervalMs))]);
     }
     this.#isBusy = false;
-  }
-};
-
-// peer/js/yjs-roles.js
-var Roles = class {
-  #peer;
-  /** The first digits of the room's public key, which follow `view1-` in the view key. */
-  #keyPrefix;
-  /** @param {import('easypeers').Easypeers} peer */
-  constructor(peer) {
-    this.#peer = peer;
-    this.#keyPrefix = peer.viewKey?.slice(6, 38);
-    this.hasKey = !!this.#keyPrefix;
-    this.canWrite = peer.canWrite;
-  }
-  /** The other members that can write. */
-  writers() {
-    return this.#peer.members().filter(({ canWrite }) => canWrite).map(({ address }) => address);
-  }
-  /**
-   * Returns the `meta` that binds an edit to this room. Without it, a viewer could replay edits that a writer has signed in another topic.
-   * @param {number[]} hash the hash of the document, in a message for viewers
-   */
-  meta(...hash) {
-    return this.#keyPrefix && [this.#peer.identifier + this.#keyPrefix, ...hash];
-  }
-  /** Whether edits come from a writer, and are meant for this room. @param {Context} facts */
-  accepts({ canWrite, meta }) {
-    return !this.hasKey || canWrite && Array.isArray(meta) && meta[0] === this.meta()?.[0];
-  }
-  /** Returns the document's hash from an accepted message, if the message has one. @param {Context} facts @returns {number | undefined} */
-  hashIn({ meta }) {
-    return this.hasKey ? (
-      /** @type {number[]} */
-      meta[1]
-    ) : void 0;
   }
 };
 
@@ -579,6 +617,7 @@ var Session = class {
   close(peerStays, handsOver) {
     const { awareness } = this.#provider;
     this.#sendEdits();
+    if (isInTransaction(this.#provider.doc)) [this.#hash, this.#hasEdits] = [null, true];
     const handedOver = handsOver && this.#handOver();
     if (peerStays) this.#sendPresence(/* @__PURE__ */ new Map());
     this.#isOpen = false;
@@ -606,11 +645,16 @@ var Session = class {
     const editors = this.#roles.hasKey ? this.#roles.writers().filter((address) => this.#editors.has(address)) : [...this.#editors.keys()];
     if (isEmpty(this.#provider.doc) || !this.#hasEdits && this.#known.size > 0 || editors.some((address) => this.#known.get(address)?.hash === this.#ourHash())) return true;
     const candidates = /* @__PURE__ */ new Set([...editors.filter((address) => this.#neighbours.has(address)), ...editors]);
-    const doc = candidates.size > 1 ? copyOf(this.#provider.doc) : this.#provider.doc;
+    const frozen = candidates.size > 1 ? new FrozenDoc(this.#provider.doc, this.#provider, true) : void 0;
+    return this.#offer([...candidates], frozen ?? this.#provider).finally(frozen?.release);
+  }
+  /** Tries these members in turn, and resolves to whether one has taken the document. @param {string[]} candidates @param {{ doc: Y.Doc }} source */
+  async #offer(candidates, source) {
     let failure2;
-    for (const [at, to] of [...candidates].slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
+    for (const [at, to] of candidates.slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
       if (at > 0 && !this.#isMember(to)) continue;
       try {
+        const { doc } = source;
         const vector = Y4.encodeStateVector(doc);
         const { result } = await this.#edits.send(updateFor(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() });
         if (result !== "delivered") throw new Error(`the receipt of ${to} is "${result}"`);
@@ -1073,9 +1117,12 @@ var Subdocs = class {
       subdoc.on("update", this.#onEdit);
     }
     for (const subdoc of removed) {
-      if ([...added].some(({ guid }) => guid === subdoc.guid) && !isEmpty(subdoc)) this.#provide(subdoc);
+      const next = isEmpty(subdoc) ? void 0 : [...added].find(({ guid }) => guid === subdoc.guid);
+      if (next) this.#provide(subdoc);
+      const moves = !!next && !this.#parent.connected && this.#providers.get(subdoc)?.saved === false && !withRefusedEdits.has(subdoc);
       subdoc.off("update", this.#onEdit);
-      this.release(subdoc);
+      this.release(subdoc, moves);
+      if (moves) Y5.applyUpdate(next, updateFor(subdoc));
     }
     this.#updateSoon();
   };
@@ -1110,12 +1157,13 @@ var Subdocs = class {
     owners.set(subdoc, this);
     this.#onEdited();
   }
-  /** Ends the provider of a subdocument. @param {Doc} subdoc */
-  release(subdoc) {
+  /** Ends the provider of a subdocument. @param {Doc} subdoc @param {boolean} haveEditsMoved */
+  release(subdoc, haveEditsMoved = false) {
     const closing = this.#providers.get(subdoc)?.destroy();
     if (!closing) return;
     this.#providers.delete(subdoc);
     owners.delete(subdoc);
+    if (haveEditsMoved) return;
     this.#closing.add(closing);
     closing.finally(() => {
       this.#closing.delete(closing);
@@ -1141,7 +1189,6 @@ var DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
 var documentsOf = (peer) => peer[DOCUMENTS]();
 var REFUSAL_CODES = ["no_store", "wrong_secret", "bad_token", "forbidden", "deleted", "too_long"];
 var lastAwareness = /* @__PURE__ */ new WeakMap();
-var withRefusedEdits = /* @__PURE__ */ new WeakMap();
 var lastProviders = /* @__PURE__ */ new WeakMap();
 var ignore2 = () => {
 };
@@ -1381,7 +1428,7 @@ var EasypeersProvider = class _EasypeersProvider {
       last.#conflict = { isReported: false };
     }
     if (last.#hasStrayEdits || last.#kept?.isDeleted || !peer.canWrite) return;
-    applying(this.doc, this, (error) => this.#onThrown(error), () => applyUpdate4(this.doc, updateFor(last.doc), this));
+    applying(this.doc, this, (error) => this.#onThrown(error), () => applyUpdate5(this.doc, updateFor(last.doc), this));
   }
   #onSubdocSaved() {
     const { saved } = this;
@@ -1548,7 +1595,10 @@ var EasypeersProvider = class _EasypeersProvider {
     this.#log?.forget();
     this.doc.off("update", this.#onUpdate);
     this.doc.off("afterAllTransactions", this.#afterTransactions);
-    if (this.#parent) this.doc = copyOf(this.doc);
+    if (this.#parent) {
+      this.doc = copyOf(this.doc);
+      this.#log?.useCopy(this.doc);
+    }
     this.#refusal = failure("closed", "the provider is destroyed");
     this.#settleLoaded();
     if (this.#ownsAwareness) this.awareness.destroy();
