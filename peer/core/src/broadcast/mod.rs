@@ -587,7 +587,14 @@ impl Broadcast {
     }
 
     pub(crate) fn overload(&self, now: Mono) -> Option<u32> {
-        (self.traffic.is_overloaded(now)).then_some(self.traffic.rate as u32)
+        // While messages pile up, more are sent than arrive, and we cannot tell how many.
+        let piles_up = self.is_busy(now) && self.outlets.values().any(|it| now < it.backlog_until);
+        let rate = if piles_up {
+            u16::MAX.into()
+        } else {
+            self.traffic.rate as u32
+        };
+        self.traffic.is_overloaded(now).then_some(rate)
     }
 
     pub(crate) const fn set_room_size(&mut self, size: u32) {
