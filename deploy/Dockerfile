@@ -8,7 +8,7 @@
 # TARGETARCH, has no cache mounts, and builds every stage above the target. That is why the tracker comes first.
 
 # hadolint ignore=DL3029
-FROM --platform=${BUILDPLATFORM:-linux} rust:1.95.0-slim-bookworm AS toolchain
+FROM --platform=${BUILDPLATFORM:-linux} rust:1.100.1-slim-bookworm AS toolchain
 ARG TARGETARCH
 # gcc for build scripts, and a cross compiler if the target is another architecture.
 # hadolint ignore=DL3008

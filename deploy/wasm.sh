@@ -78,7 +78,7 @@ compile() { # ARGUMENT...
     "$("${RUSTC:-rustc}" --print sysroot)/lib/rustlib/src/rust"; do
     flags+=("--remap-path-prefix=$folder=")
   done
-  CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") cargo rustc "$@" --profile wasm
+  CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") cargo rustc "${target_flags[@]}" "$@" --profile wasm
 }
 
 bundle() { # write|check
@@ -132,8 +132,8 @@ case ${1:-} in
     ;;
   lint)
     use_target "$target"
-    "${clippy[@]}" "${crate[@]}" --lib -- -D warnings
-    "${clippy[@]}" "${example[@]}" -- -D warnings
+    "${clippy[@]}" "${target_flags[@]}" "${crate[@]}" --lib -- -D warnings
+    "${clippy[@]}" "${target_flags[@]}" "${example[@]}" -- -D warnings
     ;;
   example)
     (compile "${example[@]}")

@@ -110,7 +110,6 @@ declare -A debian=(
   [mkfs.exfat]=exfatprogs
   [mount.exfat-fuse]=exfat-fuse
   [nft]=nftables
-  [npm]=npm
   [openssl]=openssl
   [pebble]=pebble
   [promtool]=prometheus
@@ -213,7 +212,7 @@ is_among() { [[ " ${*:2} " == *" $1 "* ]]; }
 
 browser_step() { # STEP PROGRAM...
   local names
-  can_run all npm "${@:2}" || return 0
+  can_run all "${@:2}" || return 0
   build --quiet
   mapfile -t names < <(browser_tests_in "$1")
   [ ${#names[@]} -gt 0 ] || { echo "The step $1 has no test file." && return 1; }
@@ -236,7 +235,7 @@ package_tests() { # TRACKER
 step_build() {
   {
     install_debian_packages
-    ! has npm || node_modules "${npm_folders[@]}"
+    node_modules "${npm_folders[@]}"
   } >"$scratch/install" 2>&1 &
   part build
   wait $! || { cat "$scratch/install" && false; }
@@ -248,7 +247,7 @@ step_build-tests() { cargo build --quiet --locked "${workspace[@]}" --tests; }
 step_format() {
   part cargo fmt --all --check
   part rustfmt --edition 2024 --check tests/bench/gossip/src/main.rs
-  if can_run 'comments and names' git npm; then part node tests/style.mjs; fi
+  if can_run 'comments and names' git; then part node tests/style.mjs; fi
   can_run 'shell scripts' shellcheck || return 0
   local scripts
   mapfile -t scripts < <(find deploy peer tests -name node_modules -prune -o -name target -prune -o -path tests/bench/load -prune -o -name '*.sh' -print)
@@ -261,12 +260,10 @@ step_clippy() {
 }
 
 step_javascript() {
-  can_run all npm || return 0
   bash tests/js/check.sh
 }
 
 step_wasm() {
-  can_run all npm || return 0
   bash deploy/wasm.sh check
 }
 
@@ -285,7 +282,7 @@ has_compose() { [[ $(docker-compose version --short 2>/dev/null) =~ ^[^1] ]]; }
 
 step_deploy() {
   local chosen='test(deploy::) - test(deploy::faults::full::)'
-  if can_run 'checks of the files' npm ensurepip promtool systemd-analyze; then
+  if can_run 'checks of the files' ensurepip promtool systemd-analyze; then
     part bash tests/deploy/files.sh
   fi
   if can_run 'tests with real servers' /usr/sbin/nginx caddy curl faketime promtool redis-server systemd-analyze turnserver; then
@@ -304,7 +301,7 @@ step_browser() { browser_step browser "${browsers[0]}"; }
 step_browser-rest() { browser_step browser-rest "${browsers[@]}" "${pyjwt[@]}" certutil redis-server turnserver WebKitWebDriver Xvfb; }
 
 step_packages() {
-  can_run all npm "${browsers[0]}" WebKitWebDriver Xvfb || return 0
+  can_run all "${browsers[0]}" WebKitWebDriver Xvfb || return 0
   build --quiet
   package_tests "$target/debug/tracker"
 }
@@ -312,7 +309,7 @@ step_packages() {
 step_network() {
   local status=0
   is_root || { skipped 'all, because only root may make network namespaces' && return; }
-  can_run all npm "${browsers[0]}" ip nft openssl turnserver || return 0
+  can_run all "${browsers[0]}" ip nft openssl turnserver || return 0
   node_modules tests/browser tests/net
   bash tests/net/run.sh --small --seed "$TEST_SEED" || status=$?
   [ "$status" -eq 77 ] || part bash tests/net/speed.sh --small --seed "$TEST_SEED"
@@ -325,7 +322,7 @@ step_readme() {
   can_run all curl || return 0
   build --quiet
   part bash tests/readme.sh "$target/debug"
-  ! has npm || part node tests/smoke.mjs "$target/debug"
+  part node tests/smoke.mjs "$target/debug"
 }
 
 # ---------------------------------------------------------------- steps of --full
@@ -337,7 +334,6 @@ step_simulator-hostile() { bash tests/simulate.sh --hostile; }
 step_simulator-seeds() { bash tests/simulate.sh --seeds; }
 
 step_book() {
-  can_run all npm || return 0
   bash deploy/book.sh
 }
 
@@ -351,7 +347,6 @@ step_crates() {
 }
 
 step_features() {
-  can_run all npm || return 0
   bash tests/crates.sh features
 }
 
@@ -365,8 +360,7 @@ step_fresh() {
   git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$copy"
   cd "$copy" || return
   local -x CARGO_TARGET_DIR=$target/fresh/target
-  # Cargo would otherwise hold back what needs a newer Rust than our oldest.
-  CARGO_RESOLVER_INCOMPATIBLE_RUST_VERSIONS=allow cargo update
+  cargo update
   part rust_tests 'not (package(simulate) | binary(load))'
   can_run 'automatic HTTPS' pebble || return 0
   part nextest --test it --run-ignored all -E 'test(deploy::acme::)'
@@ -378,7 +372,6 @@ step_semver() {
 }
 
 step_wasm-build() {
-  can_run all npm || return 0
   part bash deploy/wasm.sh lint
   PACKAGE=$scratch/pkg part bash deploy/wasm.sh
 }
@@ -388,7 +381,7 @@ step_slow() {
   if can_run 'files on exFAT' mkfs.exfat mount.exfat-fuse; then
     part special_tests "${workspace[@]}" --test it -- --nocapture files::
   fi
-  can_run all npm ensurepip "${browsers[@]}" redis-server turnserver WebKitWebDriver Xvfb || return 0
+  can_run all ensurepip "${browsers[@]}" redis-server turnserver WebKitWebDriver Xvfb || return 0
   if [ -z "${AQUATIC_WS:-}" ]; then
     part cargo install aquatic_ws --version 0.9.0 --locked --debug --no-default-features --root "$target/aquatic"
     export AQUATIC_WS=$target/aquatic/bin/aquatic_ws
@@ -407,7 +400,7 @@ step_faults() {
 step_reach() {
   local status=0
   is_root || { skipped 'all, because only root may make network namespaces' && return; }
-  can_run all npm "${browsers[@]}" certutil ip nft openssl turnserver || return 0
+  can_run all "${browsers[@]}" certutil ip nft openssl turnserver || return 0
   node_modules tests/browser tests/net
   bash tests/net/reach.sh || status=$?
   [ "$status" -eq 77 ] || return "$status"
@@ -417,7 +410,7 @@ step_reach() {
 step_offices() {
   local status=0
   is_root || { skipped 'all, because only root may make network namespaces' && return; }
-  can_run all npm ip nft || return 0
+  can_run all ip nft || return 0
   node_modules tests/browser
   bash tests/net/offices.sh || status=$?
   [ "$status" -eq 77 ] || return "$status"
@@ -427,7 +420,7 @@ step_offices() {
 step_lossy() {
   local status=0
   is_root || { skipped 'all, because only root may make network namespaces' && return; }
-  can_run all npm "${browsers[0]}" ip nft turnserver || return 0
+  can_run all "${browsers[0]}" ip nft turnserver || return 0
   node_modules tests/browser tests/net
   bash tests/net/lines.sh --seed "$TEST_SEED" || status=$?
   [ "$status" -eq 77 ] || part bash tests/net/run.sh --rtt 300 --mode join
@@ -458,7 +451,7 @@ step_workloads() {
 
 step_workloads-real() {
   is_root || { skipped 'all, because only root may make network namespaces' && return; }
-  can_run all npm ip "${browsers[0]}" || return 0
+  can_run all ip "${browsers[0]}" || return 0
   node_modules tests/browser
   cargo build --locked --release -p tracker -p easypeers-node
   local -x TRACKER_BIN=$target/release/tracker NODE_ADDON=$target/release/libeasypeers_node.so
@@ -468,7 +461,7 @@ step_workloads-real() {
 
 step_large-room() {
   is_root || { skipped 'all, because only root may make network namespaces' && return; }
-  can_run all npm ip || return 0
+  can_run all ip || return 0
   node_modules tests/browser
   build --quiet
   node tests/bench/browser/large-room-bench.mjs 40 --rest 3
@@ -481,7 +474,7 @@ step_fuzz() {
 
 step_windows() {
   may_be_root || { skipped 'all, because only root may install the cross compiler and Wine' && return; }
-  can_run all npm "${browsers[0]}" || return 0
+  can_run all "${browsers[0]}" || return 0
   node_modules tests/browser
   build --quiet
   bash tests/windows.sh run
@@ -498,7 +491,7 @@ step_readme-release() {
 }
 
 step_install() {
-  can_run all git npm "${browsers[0]}" || return 0
+  can_run all git "${browsers[0]}" || return 0
   node_modules tests/browser
   build --quiet
   node_tests 1 tests/install/{git,next}.test.mjs
@@ -506,7 +499,7 @@ step_install() {
 
 step_static() {
   may_be_root || { skipped 'all, because only root may change the root directory' && return; }
-  can_run all curl npm "${browsers[0]}" /usr/share/doc/busybox-static || return 0
+  can_run all curl "${browsers[0]}" /usr/share/doc/busybox-static || return 0
   bash tests/deploy/static.sh "$target/static-programs"
   PROGRAMS=$target/static-programs part bash deploy/release.sh "$target/release-files"
   build --quiet
@@ -567,6 +560,7 @@ if [ "${steps[0]}" = build ] && is_among rust "${steps[@]}"; then
 fi
 for program in "${!debian[@]}"; do is_among "$program" "${for_slower_steps[@]}" || wanted+=("$program"); done
 has cargo || { echo 'tests/run.sh: cargo is missing; install Rust with rustup' >&2 && exit 2; }
+[[ $(node --version 2>/dev/null) =~ ^v([0-9]+) && ${BASH_REMATCH[1]} -ge 26 ]] || { echo 'tests/run.sh: install Node 26 or newer' >&2 && exit 2; }
 
 export TEST_SEED=${TEST_SEED:-$seed}
 if ! [[ $TEST_SEED =~ ^[1-9][0-9]{0,8}$ ]]; then

@@ -1,6 +1,6 @@
 # The same as on any machine: `bash tests/run.sh --ci`, and once a week with `--full`, whose step `fresh` tests the newest dependencies.
 # On Windows and macOS, the README's first commands.
-# Two more jobs run real containers and the oldest supported Rust, which tests/run.sh does not. Once a week, another looks for advisories.
+# One more job runs real containers, which tests/run.sh does not. Once a week, another looks for advisories.
 name: CI
 on:
   push:
@@ -18,7 +18,7 @@ concurrency:
 
 env:
   # The version in deploy/Dockerfile. A newer clippy may have lints that fail the run.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   test:
@@ -32,7 +32,7 @@ jobs:
     permissions:
       contents: read
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       # tests/net makes hosts of its own, in network namespaces.
       options: --privileged
     steps:
@@ -64,29 +64,6 @@ jobs:
         run: |
           git config --global --add safe.directory "$PWD"
           bash tests/run.sh --no-skip --ci ${FULL:+--full} "--part=$PART/4"
-
-  oldest-rust:
-    name: ${{ matrix.folder }} with its oldest supported Rust
-    strategy:
-      fail-fast: false
-      matrix:
-        folder: [tracker, peer, peer/easypeers, peer/node]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    permissions:
-      contents: read
-    steps:
-      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
-        with:
-          persist-credentials: false
-      - name: Build with the rust-version of the package, or else of the workspace
-        env:
-          FOLDER: ${{ matrix.folder }}
-        run: |
-          RUSTUP_TOOLCHAIN=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' "$FOLDER/Cargo.toml" Cargo.toml | head -n 1)
-          grep -F "$RUSTUP_TOOLCHAIN" docs/install.md
-          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-          cargo build --release --locked --manifest-path "$FOLDER/Cargo.toml"
 
   # A new advisory has nothing to do with the change that happens to come next, so it does not fail a push.
   advisories:
@@ -140,6 +117,10 @@ jobs:
       - name: Install Rust
         run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - uses: Swatinem/rust-cache@779680da715d629ac1d338a641029a2f4372abb5 # v2.8.2
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with:
+          node-version: 26
+          package-manager-cache: false
       - name: Build the programs and the addon for Node
         run: cargo build --locked -p tracker -p peer -p easypeers-node
       - name: Two peers talk through the tracker

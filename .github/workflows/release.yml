@@ -22,7 +22,7 @@ concurrency:
 
 env:
   # The version in deploy/Dockerfile, which CI tests.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
   # The native packages that `easypeers` names on npm: the list of the job `build`, and those for musl.
   PLATFORMS: linux-x64-gnu linux-x64-musl linux-arm64-gnu linux-arm64-musl darwin-x64 darwin-arm64 win32-x64
 
@@ -59,8 +59,8 @@ jobs:
       matrix:
         include:
           # The addon needs a C library that is as new as the symbols it uses, so the image decides where it runs.
-          - { platform: linux-x64-gnu, runner: ubuntu-24.04, image: 'node:22-bookworm' }
-          - { platform: linux-arm64-gnu, runner: ubuntu-24.04-arm, image: 'node:22-bookworm' }
+          - { platform: linux-x64-gnu, runner: ubuntu-24.04, image: 'node:26-bookworm' }
+          - { platform: linux-arm64-gnu, runner: ubuntu-24.04-arm, image: 'node:26-bookworm' }
           - { platform: darwin-x64, runner: macos-15-intel }
           - { platform: darwin-arm64, runner: macos-15 }
           - { platform: win32-x64, runner: windows-2025 }
@@ -128,10 +128,9 @@ jobs:
       - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           path: built
-      # Trusted publishing needs npm 11.5.1 or newer.
       - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
-          node-version: 24
+          node-version: 26
           package-manager-cache: false
       - name: Install Rust
         run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal

@@ -1,6 +1,6 @@
 // The WebSocket class for the WebAssembly peers in node-thread.js. It is built on the package `ws`,
-// because Node 20 has no WebSocket and all versions should behave alike. The peer knows only a
-// browser's interface, so we pass it the cause of a failure as the reason of the `close` event.
+// because Node's own WebSocket does not say why a connection failed. The peer knows only a browser's
+// interface, so we pass it the cause of a failure as the reason of the `close` event.
 import { WebSocket } from 'ws'
 
 const UPGRADE_HEADERS = 'the headers Upgrade and Connection'

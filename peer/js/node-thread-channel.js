@@ -29,7 +29,7 @@ export const costOf = (heads, bodies) => bodies.reduce((sum, body) => sum + body
  * `REPLIES`, and `moved` lists the buffers to transfer.
  * @param {Port} port @param {Int32Array} cells @param {number} counter @param {unknown} message @param {ArrayBuffer[]} [moved]
  */
-export function post (port, cells, counter, message, moved) {
+export function post (port, cells, counter, message, moved = []) {
   port.postMessage(message, moved)
   Atomics.add(cells, counter, 1)
   Atomics.notify(cells, counter)

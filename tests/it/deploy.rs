@@ -72,7 +72,6 @@ impl Program {
 }
 
 impl Drop for Program {
-    #[expect(clippy::print_stdout, reason = "shown with the failed test")]
     fn drop(&mut self) {
         // It may have children that only it can end.
         let _ = kill_process(Pid::from_child(&self.child), Signal::TERM);

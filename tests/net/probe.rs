@@ -12,8 +12,6 @@
 //! Every message has a number, the time of sending and a pattern, so the receiver can tell loss,
 //! repetition, damage and delay. Both ends need the same clock.
 
-#![expect(clippy::print_stdout, reason = "reports")]
-
 use std::collections::{BTreeMap, HashSet};
 use std::future::pending;
 use std::path::PathBuf;

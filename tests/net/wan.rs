@@ -7,8 +7,6 @@
 //! handles what has gathered at once. That is what makes 100,000 packets a second cheap, and it
 //! makes times inexact by as much.
 
-#![expect(clippy::print_stdout, reason = "says when the devices are there")]
-
 use std::collections::VecDeque;
 use std::io::ErrorKind;
 use std::time::Duration;

@@ -11,7 +11,7 @@ cross() ( # check|build TARGET FOLDER
   export CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0
   log=$(mktemp)
   trap 'rm -f "$log"' EXIT
-  cargo "$1" --color never --locked --keep-going -p tracker -p peer --target "$2" --target-dir "$3" 2>&1 | tee "$log"
+  cargo "$1" "${target_flags[@]}" --color never --locked --keep-going -p tracker -p peer --target "$2" --target-dir "$3" 2>&1 | tee "$log"
   if grep -E '^warning: .* generated [0-9]+ warning' "$log"; then
     exit 1
   fi

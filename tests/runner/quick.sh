@@ -65,14 +65,14 @@ step_quick() {
 
   ! has_changed '^peer/simulate/' || build_everything
   ! has_changed '\.(rs|sh)$' || step_format
-  if has_changed '\.[cm]?[jt]s$' && can_run JavaScript npm; then
+  if has_changed '\.[cm]?[jt]s$'; then
     # The tests would run the old bundles otherwise.
     bash deploy/wasm.sh js
     node deploy/js/page.mjs
     part bash tests/js/check.sh
   fi
   [ -z "$chosen" ] || part rust_tests "$chosen" --no-tests=warn
-  if [ ${#names[@]} -gt 0 ] && can_run 'tests with pages' npm "${CHROMIUM:-/usr/bin/chromium}"; then
+  if [ ${#names[@]} -gt 0 ] && can_run 'tests with pages' "${CHROMIUM:-/usr/bin/chromium}"; then
     build --quiet
     browser_tests "${names[@]}"
   fi

@@ -28,7 +28,7 @@ tests_in() { # FILE
 step_repeat() {
   local count=${REPEAT:-20} file files filters=() scripts=() step=$BASHPID
   [[ $count =~ ^[1-9][0-9]*$ ]] || { echo "REPEAT: \"$count\" is not a number above 0" && return 1; }
-  can_run all git npm || return 0
+  can_run all git || return 0
   files=$(files_to_repeat)
   for file in $files; do
     [ -e "$file" ] || continue

@@ -33,19 +33,16 @@ fn main() -> ExitCode {
                 let _ = usage.print();
                 ExitCode::from(u8::try_from(usage.exit_code()).unwrap_or(1))
             }
-            Ok(error @ CliError::Value(_)) => {
-                fail(&error.into());
-                ExitCode::from(2)
-            }
-            Ok(error) => fail(&error.into()),
-            Err(error) => fail(&error),
+            Ok(error @ CliError::Value(_)) => fail(&error.into(), 2),
+            Ok(error) => fail(&error.into(), 1),
+            Err(error) => fail(&error, 1),
         },
     }
 }
 
-fn fail(error: &anyhow::Error) -> ExitCode {
+fn fail(error: &anyhow::Error, status: u8) -> ExitCode {
     let _ = writeln!(std::io::stderr(), "error: {error:#}");
-    ExitCode::FAILURE
+    ExitCode::from(status)
 }
 
 fn run(arguments: Vec<OsString>) -> anyhow::Result<()> {

@@ -15,6 +15,9 @@ pub mod version;
 
 use std::time::Duration;
 
+// Cargo.toml asks only for its features.
+use ring as _;
+
 /// Reads a duration: a number with `ms`, `s`, `m`, `min` or `h`, such as `90s`, `1.5m` or `250ms`.
 /// A number without a unit is seconds.
 ///

@@ -3,11 +3,6 @@
 //! One thread and one process, so that on a small machine the tracker keeps the other cores:
 //! messages are assembled from templates and read without a JSON tree, and all that a receiver
 //! must know to check an offer is in the offer's id.
-#![expect(
-    clippy::print_stdout,
-    clippy::print_stderr,
-    reason = "a command-line tool prints its results"
-)]
 
 // The tracker's own file is compiled here too, so that the tracker need not export a TLS client
 // that trusts everybody.

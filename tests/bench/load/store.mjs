@@ -21,7 +21,7 @@ const DURATION = Number(process.env.DURATION ?? 15)
 const TRACKER = process.env.TRACKER_BIN ?? path.join(import.meta.dirname, '../../../target/release/tracker')
 const AUTHORS = DOCUMENTS / 5
 const KEYS_PER_SECOND = 5
-const PACKAGES = [...['server', 'provider', 'extension-sqlite'].map(name => `@hocuspocus/${name}@4.7.0`), 'yjs@13.6.33', 'ws@8.23.0']
+const PACKAGES = [...['server', 'provider', 'extension-sqlite'].map(name => `@hocuspocus/${name}@4.7.0`), 'yjs@13.6.33', 'ws@8.23.4']
 
 const tools = path.join(import.meta.dirname, '.tools/hocuspocus')
 if (!existsSync(path.join(tools, 'node_modules/better-sqlite3/build/Release/better_sqlite3.node'))) {

@@ -16,7 +16,7 @@ import { Lab, hex20, until } from '../harness.mjs'
 /** The browser builds that these packages ship need none of their dependencies. */
 const PACKAGES = {
   bugout: ['0.0.13', 'docs/bugout.min.js'],
-  'p2p-media-loader-core': ['2.3.1', 'dist/p2p-media-loader-core.es.js']
+  'p2p-media-loader-core': ['5.1.0', 'dist/p2p-media-loader-core.es.js']
 }
 const LIBTORRENT = 'libtorrent==2.1.1'
 

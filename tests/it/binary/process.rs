@@ -48,7 +48,6 @@ pub(crate) struct Tracker {
 }
 
 impl Drop for Tracker {
-    #[expect(clippy::print_stdout, reason = "shown with the failed test")]
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

@@ -56,7 +56,6 @@ async fn hold() {
 
 /// Runs the test of this `name` again in a namespace of its own, where `fault` happens. Returns how
 /// many probes were refused.
-#[expect(clippy::print_stdout, reason = "the figures are for the benchmark")]
 fn run(name: &str, fault: impl AsyncFnOnce(&mut Run)) -> Option<usize> {
     if std::env::var_os(IN_NAMESPACE_VARIABLE).is_none() {
         let mut test = Command::new(std::env::current_exe().unwrap());

@@ -166,7 +166,7 @@ fn selectors(query: &str) -> BTreeSet<String> {
 
 /// Goes on until the connections end: announces, offers, answers.
 async fn load(mut offerer: Client, mut answerer: Client) {
-    for number in 0.. {
+    for number in 0..=u32::MAX {
         answerer.announce(&Announce::new(hash(1), peer(2))).await;
         let offer = sdp("offer", number);
         let announce = Announce::new(hash(1), peer(1)).offer(offer_id(number), &offer);

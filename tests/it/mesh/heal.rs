@@ -5,8 +5,6 @@
 //! E2E_MESH_PEERS=200 cargo test --release -p e2e --test it mesh::heal -- --ignored --nocapture
 //! ```
 
-#![expect(clippy::print_stdout, reason = "the figures are what it is run for")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

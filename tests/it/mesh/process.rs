@@ -21,7 +21,6 @@ pub(crate) struct Process {
 }
 
 impl Drop for Process {
-    #[expect(clippy::print_stdout, reason = "shown with the failed test")]
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

@@ -32,7 +32,6 @@ pub(crate) struct Terminal {
 }
 
 impl Drop for Terminal {
-    #[expect(clippy::print_stdout, reason = "shown with the failed test")]
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

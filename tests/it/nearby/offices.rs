@@ -78,7 +78,6 @@ fn connected_parts(meetings: &[Meeting]) -> usize {
 }
 
 /// The percentage of offers that stay inside an office, and of viewers that meet a colleague.
-#[expect(clippy::print_stdout, reason = "the figures of the manual")]
 async fn measure(node_count: usize, mode: Nearby) -> (f64, f64) {
     // Both ends of each socket are in this process.
     let mut limit = getrlimit(Resource::Nofile);

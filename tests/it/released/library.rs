@@ -1,6 +1,11 @@
 //! The Rust programs in the manual and the examples of the last release. The examples join the
 //! default tracker, so they are only compiled.
 
+#![allow(
+    unfulfilled_lint_expectations,
+    reason = "the released programs expect lints that tests are spared"
+)]
+
 use e2e::TestServer;
 use easypeers::Easypeers;
 

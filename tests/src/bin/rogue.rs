@@ -2,8 +2,6 @@
 //! small and a large broadcast, and attacks its neighbour until that closes the link. It only talks
 //! to loopback.
 
-#![expect(clippy::print_stdout, reason = "tells the test what happens")]
-
 use std::net::SocketAddr;
 
 use clap::Parser;

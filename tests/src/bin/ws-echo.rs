@@ -2,8 +2,6 @@
 //! can be pointed at them. It sends every message back as it came, text as text, binary as binary,
 //! compressed if the client offers that.
 
-#![expect(clippy::print_stdout, reason = "tells where it listens")]
-
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::sync::Arc;

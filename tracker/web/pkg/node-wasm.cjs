@@ -42,7 +42,7 @@ var FEATURE_PROBE = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 1
 var import_node_worker_threads = require("node:worker_threads");
 var [REQUESTS, REPLIES, HAS_ENDED, UNREAD, CELL_COUNT] = [0, 1, 2, 3, 4];
 var costOf = (heads, bodies) => bodies.reduce((sum, body) => sum + body.length, heads.length + 4096);
-function post(port, cells2, counter, message, moved) {
+function post(port, cells2, counter, message, moved = []) {
   port.postMessage(message, moved);
   Atomics.add(cells2, counter, 1);
   Atomics.notify(cells2, counter);

@@ -294,7 +294,7 @@ impl Broadcast {
             .filter(|(_, remote)| log.is_offered_by(remote));
         let times = offers.filter_map(|(link, remote)| {
             let (due, _) = remote.overdue?;
-            let delay = Some(SHUNNED_DELAY).filter(|_| self.is_shunned(now, *link));
+            let delay = self.is_shunned(now, *link).then_some(SHUNNED_DELAY);
             let allowed = match self.outlets.get(link)?.wants.has(now, WANT_RATE) {
                 _ if is_refused && !is_backed => later(RETRY_TIME * 8),
                 true if !is_refused => Mono::ZERO,

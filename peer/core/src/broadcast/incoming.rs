@@ -174,7 +174,7 @@ impl Broadcast {
         }
         // Once we have settled, a neighbour cannot hide a message by claiming that it is old.
         let is_settled = self.first_link.is_some_and(|at| now >= at + SETTLING_TIME);
-        let signed_ms = Some(message.time_ms).filter(|_| is_settled && !way.is_fetched);
+        let signed_ms = (is_settled && !way.is_fetched).then_some(message.time_ms);
         if way.born_ms.max(signed_ms.unwrap_or(0)) >= wanted_ms {
             log.wanted_from = Some(log.wanted_from.unwrap_or(u64::MAX).min(message.sequence));
         }

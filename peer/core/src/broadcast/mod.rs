@@ -588,7 +588,11 @@ impl Broadcast {
 
     pub(crate) fn overload(&self, now: Mono) -> Option<u32> {
         // While messages pile up, more are sent than arrive, and we cannot tell how many.
-        let piles_up = self.is_busy(now) && self.outlets.values().any(|it| now < it.backlog_until);
+        let piles_up = self.is_busy(now)
+            && self
+                .outlets
+                .values()
+                .any(|outlet| now < outlet.backlog_until);
         let rate = if piles_up {
             u16::MAX.into()
         } else {

@@ -232,7 +232,7 @@ mod tests {
     #[test]
     fn parts_in_any_order_make_the_message_once() {
         let mut parts = Parts::default();
-        let [a, b, other] = [b'a', b'b', b'X'].map(|byte| vec![byte; PART]);
+        let [a, b, other] = b"abX".map(|byte| vec![byte; PART]);
         let mut add = |index, data| parts.add(Mono::ZERO, ALICE, &part(1, index, 3, data));
         assert_eq!(add(2, b"c"), Added::Kept);
         assert_eq!(add(0, &a), Added::Kept);

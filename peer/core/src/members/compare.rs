@@ -69,7 +69,7 @@ impl Members {
         link.reply_is_news = std::mem::take(&mut link.may_be_from_partition);
         // A newcomer asks before it has the neighbour's digest. A reply with nothing new is then no
         // reason to delay the next index.
-        link.index_sent_at = Some(now).filter(|_| self.entering.is_in || link.roster.is_some());
+        link.index_sent_at = (self.entering.is_in || link.roster.is_some()).then_some(now);
         // A newcomer omits the neighbour's own record from its index. The reply then contains that
         // record, which shows whether the neighbour was in when it replied.
         let wanted = (!self.entering.is_in).then_some(link.peer);

@@ -176,7 +176,7 @@ impl Neighbors {
                 let least = waited.min(PROBE_TIMEOUT_BOUNDS.0);
                 link.rtt = link.rtt().map(|rtt| rtt.max(least).into());
                 link.probe = None;
-                link.unanswered = Some(probe.first).filter(|_| link.rtt.is_none());
+                link.unanswered = link.rtt.is_none().then_some(probe.first);
                 link.is_congested = true;
             }
             Some(probe) => {

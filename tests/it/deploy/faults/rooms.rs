@@ -201,7 +201,6 @@ impl Rooms {
 }
 
 /// Notes the messages that a member gets, and whether one of the `residents` leaves.
-#[expect(clippy::print_stdout, reason = "shown with the failed test")]
 fn listen(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, peer: &Easypeers, residents: Vec<PeerId>) {
     let began = Instant::now();
     let (me, mut events, for_events) = (peer.address(), peer.events(), Arc::clone(shared));

@@ -535,8 +535,10 @@ fn text(value: &Value) -> Option<&str> {
 fn entries(value: &Value, foreign: &mut usize) -> Option<Entries> {
     let pairs: Vec<(&Value, &Value)> = match value {
         Value::Array(items) => items
-            .chunks_exact(2)
-            .map(|pair| (&pair[0], &pair[1]))
+            .as_chunks()
+            .0
+            .iter()
+            .map(|[field, value]| (field, value))
             .collect(),
         Value::Map(pairs) => pairs.iter().map(|(field, value)| (field, value)).collect(),
         _ => return None,

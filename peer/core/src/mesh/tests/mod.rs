@@ -295,8 +295,8 @@ fn large_broadcasts_that_are_sent_in_one_go_all_arrive() {
             world.input(0, Input::Publish { message, chunks });
         }
         world.run(Duration::from_secs(60));
-        for at in 1..4 {
-            let whole = world.nodes[at].events.extract_if(
+        for (at, node) in world.nodes.iter_mut().enumerate().take(4).skip(1) {
+            let whole = node.events.extract_if(
                 ..,
                 |event| matches!(event, Output::Broadcast { data: Some(data), .. } if data.len() == size),
             );

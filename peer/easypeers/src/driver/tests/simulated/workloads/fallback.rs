@@ -27,7 +27,7 @@ async fn lesson(people: &[Person], time: Duration, photo_size: usize) {
     let tally = Tally::new(people, "chat");
     let cursor = people[0].peer.channel_sender("cursor").unwrap();
     let point = async {
-        for x in 0u32.. {
+        for x in 0..=u32::MAX {
             let latest = ChannelOptions::latest("teacher");
             cursor.try_send_with(&[x, x], latest).unwrap();
             sleep(seconds(1) / 30).await;
