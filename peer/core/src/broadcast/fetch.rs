@@ -300,8 +300,14 @@ impl Broadcast {
                 true if !is_refused => Mono::ZERO,
                 _ => later(RETRY_TIME),
             };
-            let calm = calm.filter(|_| !remote.has_more).unwrap_or_default();
-            let due = (due + delay.unwrap_or_default()).max(allowed).max(calm);
+            // If a neighbour has the next message and has pushed a later one, waiting is useless.
+            let has_skipped = !id.is_latest() && remote.failures == 0 && remote.pushed > log.have;
+            let due = match calm {
+                Some(_) if has_skipped && log.path.former.is_none() => Mono::ZERO,
+                Some(calm) if !remote.has_more => due.max(calm),
+                _ => due,
+            };
+            let due = (due + delay.unwrap_or_default()).max(allowed);
             // Among those that are due, prefer one that has all of the gap.
             let rank = (due.max(now), delay, remote.dropped.max(log.have));
             Some((rank, due, *link))

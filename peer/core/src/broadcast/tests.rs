@@ -19,6 +19,8 @@ use crate::rate::AUTHOR_RATE;
 use crate::testing::{clocks, link_up, message, neighbors};
 use crate::time::Mono;
 
+mod paths;
+
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A message whose author is far away.
