@@ -10,7 +10,8 @@ use std::process::{Command, Stdio};
 /// Runs `name` with nothing of this process's environment, and without standard input.
 pub(crate) fn command(name: &'static str, arguments: &[&str]) -> Command {
     let test = env::current_exe().unwrap();
-    let folder = test.parent().and_then(|deps| deps.parent()).unwrap();
+    // The test is in `build/e2e/HASH/out`, below the folder of the programs.
+    let folder = test.ancestors().nth(5).unwrap();
     let program = folder.join(name).with_extension(env::consts::EXE_EXTENSION);
     assert!(
         program.exists(),
