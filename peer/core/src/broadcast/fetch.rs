@@ -261,10 +261,7 @@ impl Broadcast {
                 remote.overdue = overdue;
             }
         }
-        let is_behind = log
-            .remotes
-            .values()
-            .any(|remote| remote.have > log.have.max(log.excused));
+        let is_behind = log.highest_claim() > log.have.max(log.excused);
         let lacks = is_behind || log.behind_gap().is_some();
         log.stuck_since = lacks.then(|| log.stuck_since.unwrap_or(now));
     }
@@ -428,7 +425,11 @@ impl Broadcast {
         id: LogId,
         log: &Log,
     ) -> Option<Mono> {
-        let since = log.stuck_since.filter(|_| !self.outlets.is_empty())?;
+        let since = log.stuck_since?;
+        if self.outlets.is_empty() && !self.is_deserted {
+            // Whoever has the messages may come back. No input tells us when that hope ends.
+            return Some(clocks.mono + PATIENCE_IF_SOUGHT);
+        }
         let is_offered = log.remotes.values().any(|remote| log.is_offered_by(remote));
         let patience = match log.behind_gap() {
             Some(_) if is_offered => PATIENCE_IF_OFFERED,
@@ -458,10 +459,9 @@ impl Broadcast {
                 }
             }
             None if is_offered || id.is_latest() => return None,
-            None => {
-                self.claimed(clocks.mono, neighbors, log)?;
-                PATIENCE_IF_GONE
-            }
+            None if self.claimed(clocks.mono, neighbors, log).is_some() => PATIENCE_IF_GONE,
+            None if log.promised > log.have.max(log.excused) => PATIENCE_IF_SOUGHT,
+            None => return None,
         };
         // Under overload, the answer may long be waiting to be read.
         let backlog = PATIENCE_IF_OFFERED * u32::from(self.traffic.is_overloaded(clocks.mono));
@@ -486,6 +486,22 @@ impl Broadcast {
             .filter(|_| is_credible)
     }
 
+    /// Remembers what the neighbour on this link was still sending us when the link was lost. If
+    /// nobody else has those messages, no later one may ever reveal their loss.
+    pub(super) fn remember_promises(&mut self, now: Mono, link: LinkId) {
+        for (id, log) in self.logs.by_id.iter_mut() {
+            if let Some(remote) = log.remotes.get(&link)
+                && !id.is_latest()
+                && remote.have > log.have
+                // A position alone is not believed, because it is not signed.
+                && remote.pushed > 0
+            {
+                log.promised = log.promised.max(remote.have);
+                log.stuck_since = Some(now);
+            }
+        }
+    }
+
     /// Stops waiting for the first gap of a log or, without one, for what the neighbours claim to
     /// have had. The application is told if it should have got any of that.
     pub(super) fn give_up(&mut self, clocks: Now, id: LogId) {
@@ -496,10 +512,7 @@ impl Broadcast {
         let reported = log.have.max(log.excused);
         let (last, born_ms) = match log.behind_gap() {
             Some(next) => (next.number().saturating_sub(1), next.previous_born_ms()),
-            None => {
-                let claims = log.remotes.values().map(|remote| remote.have);
-                (claims.max().unwrap_or(0), log.born_ms)
-            }
+            None => (log.highest_claim(), log.born_ms),
         };
         let has_begun = log.wanted_from.is_some_and(|first| first <= log.have);
         let count = last.saturating_sub(reported);
@@ -510,6 +523,7 @@ impl Broadcast {
                 .push(Output::Missed(log.author, if is_exact { count } else { 1 }));
         }
         log.excused = log.excused.max(last);
+        log.promised = 0;
         log.stuck_since = None;
         if log.behind_gap().is_some() {
             (log.have, log.dropped) = (last, last);

@@ -141,6 +141,8 @@ pub(super) struct Log {
     pub(super) wanted_from: Option<u64>,
     /// The application has been told that the messages up to this number are lost.
     pub(super) excused: u64,
+    /// A neighbour that is gone had the messages up to this number.
+    pub(super) promised: u64,
     /// When the last message was sent, by our clock, and when the log last changed.
     pub(super) born_ms: u64,
     pub(super) changed: Mono,
@@ -188,6 +190,14 @@ impl Log {
     /// The first message behind a *gap*, which is a range of messages that we lack.
     pub(super) fn behind_gap(&self) -> Option<&Entry> {
         self.entries.get(self.index_after(self.have))
+    }
+
+    /// The highest number that a neighbour has said it has. One that is gone counts only for our
+    /// next message, so that its lie cannot excuse later losses.
+    pub(super) fn highest_claim(&self) -> u64 {
+        let next = self.have.max(self.excused).saturating_add(1);
+        let claims = self.remotes.values().map(|remote| remote.have);
+        claims.fold(self.promised.min(next), u64::max)
     }
 
     /// Whether this neighbour can send us a message that we lack: one in the first gap, or without

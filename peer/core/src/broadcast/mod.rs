@@ -157,6 +157,8 @@ pub struct Broadcast {
     pub(crate) outage_ms: u64,
     /// A member has recently vanished without a goodbye, and may return for our broadcasts.
     pub(crate) expects_return: bool,
+    /// The room has no other member, and none is expected back.
+    pub(crate) is_deserted: bool,
     /// We have said goodbye, and these links have not confirmed that yet.
     is_leaving: bool,
     pub(crate) unanswered: Vec<LinkId>,
@@ -193,6 +195,7 @@ impl Broadcast {
             repairs_until: Mono::ZERO,
             outage_ms: 0,
             expects_return: false,
+            is_deserted: false,
             is_leaving: false,
             unanswered: Vec::new(),
             counters: Counters::default(),
@@ -368,6 +371,7 @@ impl Broadcast {
         if self.outlets.is_empty() {
             self.handover.on_relink(now);
         }
+        self.remember_promises(now, link);
         self.logs.by_id.retain(|id, log| {
             log.remotes.remove(&link);
             if log.fetch.take_if(|fetch| fetch.link == link).is_some() {

@@ -461,6 +461,41 @@ fn a_loss_that_two_neighbours_confirm_is_reported_once_without_another_message()
     assert_eq!(missed(&member.run(60 * SECOND)), 0);
 }
 
+/// A member whose first neighbour had five messages, and is lost after it has sent two.
+fn cut_short(links: u64) -> (Member, Vec<Arc<Signed>>) {
+    let mut member = Member::new(links, 25);
+    let holder = member.links[0];
+    member.run(10 * SECOND);
+    let said: Vec<_> = (1..=5).map(|number| member.message(1, 1, number)).collect();
+    let list = vec![position(said[0].log.unwrap(), 5)];
+    member.handle(positions(holder, list, false));
+    for message in &said[..2] {
+        member.handle(arrival(holder, message));
+    }
+    assert_eq!(missed(&member.handle(Input::LinkGone(holder))), 0);
+    (member, said)
+}
+
+#[test]
+fn the_rest_of_a_backlog_is_reported_if_it_has_gone_with_its_holder() {
+    let (mut member, _) = cut_short(2);
+    assert_eq!(missed(&member.run(10 * SECOND)), 1);
+    assert_eq!(missed(&member.run(60 * SECOND)), 0);
+
+    let (mut member, said) = cut_short(2);
+    let outputs = member.catch_up(member.links[1], &said, 60 * SECOND);
+    assert_eq!((delivered(&outputs), missed(&outputs)), (3, 0));
+}
+
+#[test]
+fn without_a_link_a_loss_is_reported_only_when_nobody_can_come_back() {
+    let (mut member, _) = cut_short(1);
+    assert_eq!(missed(&member.run(60 * SECOND)), 0);
+    member.broadcast.is_deserted = true;
+    assert_eq!(missed(&member.run(6 * SECOND)), 1);
+    assert_eq!(missed(&member.run(60 * SECOND)), 0);
+}
+
 /// The first neighbour uses up the allowance for authors that only one neighbour knows.
 #[test]
 fn a_new_author_is_fetched_once_two_neighbours_have_offered_it() {

@@ -80,6 +80,11 @@ impl Mesh {
         self.broadcast.expects_return = expects_return;
     }
 
+    /// Sets whether nobody is left, or expected back, who could supply a missed broadcast.
+    pub(crate) const fn set_deserted(&mut self, is_deserted: bool) {
+        self.broadcast.is_deserted = is_deserted;
+    }
+
     /// Sets the members that cannot vouch for a broadcast, for example because they are leaving.
     /// Returns whether the list has changed.
     pub(crate) fn set_unreliable(&mut self, now: Now, members: Vec<PeerId>) -> bool {
