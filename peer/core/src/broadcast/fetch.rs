@@ -426,8 +426,10 @@ impl Broadcast {
         log: &Log,
     ) -> Option<Mono> {
         let since = log.stuck_since?;
-        if self.outlets.is_empty() && !self.is_deserted {
-            // Whoever has the messages may come back. No input tells us when that hope ends.
+        // Skipping a gap is final, so that waits for a member that may come back with the messages.
+        let has_hope = !self.is_alone || (self.expects_return && log.behind_gap().is_some());
+        if self.outlets.is_empty() && has_hope {
+            // No input tells us when that changes.
             return Some(clocks.mono + PATIENCE_IF_SOUGHT);
         }
         let is_offered = log.remotes.values().any(|remote| log.is_offered_by(remote));

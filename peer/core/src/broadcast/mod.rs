@@ -157,8 +157,8 @@ pub struct Broadcast {
     pub(crate) outage_ms: u64,
     /// A member has recently vanished without a goodbye, and may return for our broadcasts.
     pub(crate) expects_return: bool,
-    /// The room has no other member, and none is expected back.
-    pub(crate) is_deserted: bool,
+    /// The room is known to have no other member.
+    pub(crate) is_alone: bool,
     /// We have said goodbye, and these links have not confirmed that yet.
     is_leaving: bool,
     pub(crate) unanswered: Vec<LinkId>,
@@ -195,7 +195,7 @@ impl Broadcast {
             repairs_until: Mono::ZERO,
             outage_ms: 0,
             expects_return: false,
-            is_deserted: false,
+            is_alone: false,
             is_leaving: false,
             unanswered: Vec::new(),
             counters: Counters::default(),

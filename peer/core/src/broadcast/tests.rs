@@ -488,10 +488,10 @@ fn the_rest_of_a_backlog_is_reported_if_it_has_gone_with_its_holder() {
 }
 
 #[test]
-fn without_a_link_a_loss_is_reported_only_when_nobody_can_come_back() {
+fn without_a_link_a_loss_is_reported_only_once_the_room_is_known_to_be_empty() {
     let (mut member, _) = cut_short(1);
     assert_eq!(missed(&member.run(60 * SECOND)), 0);
-    member.broadcast.is_deserted = true;
+    member.broadcast.is_alone = true;
     assert_eq!(missed(&member.run(6 * SECOND)), 1);
     assert_eq!(missed(&member.run(60 * SECOND)), 0);
 }

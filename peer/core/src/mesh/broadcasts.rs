@@ -80,9 +80,9 @@ impl Mesh {
         self.broadcast.expects_return = expects_return;
     }
 
-    /// Sets whether nobody is left, or expected back, who could supply a missed broadcast.
-    pub(crate) const fn set_deserted(&mut self, is_deserted: bool) {
-        self.broadcast.is_deserted = is_deserted;
+    /// Sets whether nobody is left who could supply a missed broadcast.
+    pub(crate) const fn set_alone(&mut self, is_alone: bool) {
+        self.broadcast.is_alone = is_alone;
     }
 
     /// Sets the members that cannot vouch for a broadcast, for example because they are leaving.

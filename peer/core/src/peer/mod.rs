@@ -637,8 +637,8 @@ impl Peer {
                     is_saturated: lateness.is_some() && self.mesh.overload(self.now.mono).is_some(),
                 };
                 self.mesh.set_room_size(self.stretch.room_size());
-                let is_deserted = !self.is_linked() && self.is_alone() && !self.expects_return();
-                self.mesh.set_deserted(is_deserted);
+                let is_alone = !self.is_linked() && self.is_alone();
+                self.mesh.set_alone(is_alone);
                 self.members
                     .set_pace(round_trip.unwrap_or_default(), self.stretch);
                 self.members
