@@ -16,7 +16,8 @@ import { Lab, hex20, until } from '../harness.mjs'
 /** The browser builds that these packages ship need none of their dependencies. */
 const PACKAGES = {
   bugout: ['0.0.13', 'docs/bugout.min.js'],
-  'p2p-media-loader-core': ['5.1.0', 'dist/p2p-media-loader-core.es.js']
+  // This old version leaves a swarm without a word, which a test needs. video.test.mjs has the newest.
+  'p2p-media-loader-core': ['2.3.1', 'dist/p2p-media-loader-core.es.js']
 }
 const LIBTORRENT = 'libtorrent==2.1.1'
 
