@@ -96,7 +96,7 @@ pub(super) struct Path {
     /// The author keeps sending.
     pub(super) is_stream: bool,
     pub(super) source: Option<LinkId>,
-    /// The previous source, which goes on sending until we have caught up with the new one.
+    /// The previous source, which goes on sending until the new one takes over.
     pub(super) former: Option<LinkId>,
     /// The source had the messages up to this number before we chose it.
     pub(super) owed_after: u64,

@@ -192,9 +192,11 @@ impl Broadcast {
                 && let Some(remote) = log.remotes.get_mut(&link)
             {
                 remote.is_stale = false;
-                // A new source pushes only what it gets from now on. If it is ahead of us, the
-                // messages in between must still come from the former one.
-                let takes_over = log.path.source == Some(link) && remote.have <= log.have;
+                // A new source pushes only what it gets from now on. If it is ahead of us, we
+                // fetch the messages in between. Under overload that is slow, so the former source
+                // goes on instead.
+                let takes_over = log.path.source == Some(link)
+                    && (remote.have <= log.have || !self.traffic.is_overloaded(now));
                 frame.list.push(log.position(id, link, log.have));
                 let former = log.path.former.take_if(|_| takes_over);
                 relieved.extend(former.map(|former| (id, former)));

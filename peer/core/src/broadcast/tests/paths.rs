@@ -53,7 +53,7 @@ fn last_wish(outputs: &[Output], link: LinkId) -> Option<Wish> {
 }
 
 #[test]
-fn the_former_source_pushes_until_we_have_caught_up_with_the_new_one() {
+fn under_overload_the_former_source_pushes_until_we_have_caught_up_with_the_new_one() {
     let (mut member, [former, new], said) = overloaded();
     report(&mut member, former, &said[1], 4);
     report(&mut member, new, &said[5], 0);
