@@ -465,8 +465,9 @@ impl Broadcast {
             None if log.promised > log.have.max(log.excused) => PATIENCE_IF_SOUGHT,
             None => return None,
         };
-        // Under overload, the answer may long be waiting to be read.
-        let backlog = PATIENCE_IF_OFFERED * u32::from(self.traffic.is_overloaded(clocks.mono));
+        // Under overload, an answer may long be waiting to be read, unless nobody could give one.
+        let is_slow = patience > PATIENCE_IF_GONE && self.traffic.is_overloaded(clocks.mono);
+        let backlog = PATIENCE_IF_OFFERED * u32::from(is_slow);
         Some(since.max(self.relinks_until) + neighbors.median_round_trip() * 4 + patience + backlog)
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use easypeers_proto::wire::frame::{Frame, Wish};
 
-use super::{Member, SECOND, arrival, as_want, position, positions};
+use super::{Member, SECOND, arrival, as_want, delivered, missed, position, positions};
 use crate::broadcast::Output;
 use crate::message::{LinkId, Signed};
 
@@ -75,4 +75,17 @@ fn an_overloaded_member_asks_at_once_only_for_what_its_source_has_skipped() {
     let outputs = member.handle(arrival(source, &said[5]));
     let (link, want) = outputs.iter().find_map(as_want).unwrap();
     assert_eq!((link, want.after, want.through), (source, 2, 5));
+}
+
+#[test]
+fn an_overloaded_member_does_not_wait_for_what_all_neighbours_have_dropped() {
+    let (mut member, links, said) = overloaded();
+    let mut outputs = push(&mut member, links[0], &said[6..]);
+    for link in links {
+        let mut position = position(said[0].log.unwrap(), 9);
+        position.kept = 3;
+        outputs.extend(member.handle(positions(link, vec![position], false)));
+    }
+    outputs.extend(member.run(2 * SECOND));
+    assert_eq!((missed(&outputs), delivered(&outputs)), (4, 3));
 }
