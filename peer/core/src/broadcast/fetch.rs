@@ -426,10 +426,11 @@ impl Broadcast {
         log: &Log,
     ) -> Option<Mono> {
         let since = log.stuck_since?;
-        // Skipping a gap is final, so that waits for a member that may come back with the messages.
+        // Without a link, we keep waiting until the room is known to be empty. Skipped messages
+        // are never delivered, so a gap also waits for absent members that may still have them.
         let has_hope = !self.is_alone || (self.expects_return && log.behind_gap().is_some());
         if self.outlets.is_empty() && has_hope {
-            // No input tells us when that changes.
+            // Nothing notifies us when these flags change, so we check them again later.
             return Some(clocks.mono + PATIENCE_IF_SOUGHT);
         }
         let is_offered = log.remotes.values().any(|remote| log.is_offered_by(remote));
