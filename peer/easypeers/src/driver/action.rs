@@ -107,5 +107,9 @@ pub(super) enum Count {
     Unsent(u64),
     /// This many messages from Easypeers 1 were dropped, because they exceeded a limit of the
     /// bridge.
+    #[cfg_attr(
+        all(not(feature = "compat"), not(test)),
+        expect(dead_code, reason = "only a bridge does")
+    )]
     Dropped(u64),
 }

@@ -22,7 +22,8 @@ use crate::driver::command::Reply;
 use crate::model::{Data, Options, Receipt, SendError};
 use crate::rt::Clock;
 
-pub(in crate::driver) type Done = Infallible;
+#[derive(Debug)]
+pub(in crate::driver) struct Done;
 
 #[derive(Debug)]
 pub(in crate::driver) struct Waiting {
