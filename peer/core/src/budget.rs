@@ -118,7 +118,7 @@ pub const PRICES: &[Price] = &[
     price(ShuffleReply::KIND, "SHUFFLE_REPLY", 4.0, true, "addresses go back along a walk"),
     price(Flip::KIND, "FLIP", 4.0, false, "a link may change places"),
     price(Positions::KIND, "POSITIONS", 0.6, false, "0.02 for each position: we compare it with ours"),
-    price(Want::KIND, "WANT", 0.25, false, "1 for each KiB of the messages that we send"),
+    price(Want::KIND, "WANT", 0.25, false, "1 for each KiB of messages up to the highest one that it has fetched before"),
     price(Route::KIND, "ROUTE", 0.0, true, "if it goes to all: 8, and 8 for each KiB"),
     price(Who::KIND, "WHO", 8.0, true, "a question goes to all"),
     price(Keys::KIND, "KEYS", 4.0, true, "keys go back along a way"),

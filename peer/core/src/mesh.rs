@@ -347,7 +347,7 @@ impl Mesh {
     /// which case the frame must be ignored.
     fn is_paid(&mut self, now: Now, link: LinkId, frame: &Frame) -> bool {
         let answer = match frame {
-            Frame::Want(want) => self.broadcast.answer_len(want),
+            Frame::Want(want) => self.broadcast.charged_bytes(link, want),
             Frame::ChunkRequest(request) if self.broadcast.is_free_request(link, request) => {
                 return true;
             }

@@ -535,11 +535,16 @@ impl Broadcast {
         }
     }
 
-    /// The number of bytes that we would send in answer to this WANT.
-    pub(crate) fn answer_len(&self, want: &Want) -> usize {
-        let entries = self.logs.get(want.log).map(|log| log.answer(want).0);
-        let entries = entries.unwrap_or_default().into_iter();
-        entries.map(|entry| entry.message.bytes.len()).sum()
+    /// How many bytes of our answer to this WANT the neighbour must pay for. Its first copy of each
+    /// message is free, like a push, so that it can catch up as fast as its link allows.
+    pub(crate) fn charged_bytes(&self, link: LinkId, want: &Want) -> usize {
+        let Some(log) = self.logs.get(want.log) else {
+            return 0;
+        };
+        let first_free = log.remotes.get(&link).map_or(0, |remote| remote.served.end);
+        let entries = log.answer(want).0.into_iter();
+        let repeated = entries.take_while(|entry| entry.number() < first_free);
+        repeated.map(|entry| entry.message.bytes.len()).sum()
     }
 
     /// Answers a WANT.
@@ -556,6 +561,7 @@ impl Broadcast {
             through
         };
         let answers = Some(entries.len() as u64);
+        let first = entries.first().map(|entry| entry.number());
         for entry in entries {
             add(&mut self.counters.forwarded, u64::from(!log.is_own));
             self.out.push(Output::SendGossip {
@@ -571,6 +577,15 @@ impl Broadcast {
                     entry.message.is_large() && entry.way.born_ms >= want.since_ms,
                 ),
             });
+        }
+        if let Some(first) = first
+            && let Some(Remote { served, .. }) =
+                log.remotes.get_or_insert_with(link, Remote::default)
+        {
+            if first > served.end {
+                served.start = first;
+            }
+            served.end = served.end.max(through.saturating_add(1));
         }
         let end = Positions {
             list: vec![log.position(want.log, link, through)],

@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_proto::crypto::place::Lane;
+use easypeers_proto::crypto::place::{Lane, LogId};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::KEPT_FOR;
@@ -60,6 +60,8 @@ struct Tracked {
     /// Some member has had the message, even if it cannot vouch.
     is_received: bool,
     is_vouched: bool,
+    /// We no longer keep the message, and all neighbours have skipped it.
+    is_lost: bool,
 }
 
 impl Tracked {
@@ -104,6 +106,9 @@ impl Handover {
 
     /// When this message, or one before it, last made progress.
     fn last_progress(&self, tracked: &Tracked) -> Mono {
+        if tracked.is_lost {
+            return Mono::ZERO;
+        }
         // The absent members may be gone for good, so their time runs from when we lost them.
         if tracked.is_for_absent && !tracked.is_received {
             let earliest = tracked.since.saturating_sub(WAITED_FOR_ABSENT);
@@ -194,6 +199,7 @@ impl Handover {
             witnesses: Vec::new(),
             is_received: false,
             is_vouched: false,
+            is_lost: false,
         });
     }
 
@@ -274,6 +280,20 @@ impl Handover {
             }
         }
         self.judge(now, &[]);
+    }
+
+    /// Records that nobody can get the small messages of this log up to this number any more, so a
+    /// flush need not wait before it reports those that no member has received.
+    pub(super) fn on_lost(&mut self, log: LogId, through: u64) {
+        for tracked in self
+            .tracked
+            .iter_mut()
+            .filter(|tracked| !tracked.is_received)
+        {
+            let message = &tracked.message;
+            tracked.is_lost |=
+                message.log == Some(log) && message.sequence <= through && !message.is_manifest();
+        }
     }
 
     /// Restarts every wait, because we have lost our last link or got our first.

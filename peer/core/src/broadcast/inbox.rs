@@ -179,11 +179,15 @@ impl Inbox {
         merge.logs.extend(log.filter(|id| !merge.logs.contains(id)));
     }
 
-    /// Whether a message of this log waits here.
+    /// Whether a message of this log waits for its predecessor or its pieces.
     pub(super) fn holds(&self, id: LogId) -> bool {
-        let mut merged = self.merge.iter().flat_map(|merge| &merge.held);
         self.lanes.keys().any(|(of, _)| *of == id)
-            || merged.any(|held| held.message.log == Some(id))
+    }
+
+    /// Whether a message of this log waits for the end of a merge.
+    pub(super) fn is_merging(&self, id: LogId) -> bool {
+        let mut merged = self.merge.iter().flat_map(|merge| &merge.held);
+        merged.any(|held| held.message.log == Some(id))
     }
 
     pub(super) fn set_awaited(&mut self, id: LogId, is_awaited: bool) {

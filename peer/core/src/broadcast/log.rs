@@ -2,6 +2,7 @@
 //! got.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 use easypeers_proto::PeerId;
@@ -14,6 +15,9 @@ use crate::time::Mono;
 
 /// The bytes of bookkeeping that are counted for each message.
 const OVERHEAD_BYTES: usize = 256;
+
+/// How many WANT frames in a row an honest neighbour may answer too late, as on a slow link.
+const TOLERATED_FAILURES: u8 = 2;
 
 /// The most messages and bytes in one answer to a WANT. It has at least one message.
 const MAX_ANSWER: (usize, usize) = (256, 128 << 10);
@@ -62,6 +66,8 @@ pub(super) struct Remote {
     pub(super) dropped: u64,
     /// The last message that the neighbour has brought us.
     pub(super) pushed: u64,
+    /// The latest run of consecutive messages that the neighbour has fetched from us.
+    pub(super) served: Range<u64>,
     /// The cost of the path from the author through this neighbour to us.
     pub(super) cost: u32,
     pub(super) wish: Wish,
@@ -190,6 +196,12 @@ impl Log {
     /// The first message behind a *gap*, which is a range of messages that we lack.
     pub(super) fn behind_gap(&self) -> Option<&Entry> {
         self.entries.get(self.index_after(self.have))
+    }
+
+    /// Whether a neighbour that we still trust has messages that we lack.
+    pub(super) fn is_catching_up(&self) -> bool {
+        let mut remotes = self.remotes.values();
+        remotes.any(|remote| remote.failures <= TOLERATED_FAILURES && self.is_offered_by(remote))
     }
 
     /// The highest number that a neighbour has said it has. One that is gone counts only for our

@@ -82,6 +82,7 @@ use authors::{AUTHOR_TTL, Authors};
 use handover::Handover;
 use inbox::Inbox;
 use large::LargeMessages;
+use log::Log;
 use logs::Logs;
 use outgoing::{ASK_RATE, GOODBYE_TOKEN, witness};
 use positions::Outlet;
@@ -544,7 +545,15 @@ impl Broadcast {
 
     /// Whether the application still waits for a message of this log, which ends with this number.
     pub(crate) fn has_more_of(&self, id: LogId, end: u64) -> bool {
-        self.logs.get(id).map_or(0, |log| log.have.max(log.excused)) < end || self.inbox.holds(id)
+        self.logs.get(id).map_or(0, |log| log.have.max(log.excused)) < end
+            || self.inbox.holds(id)
+            || self.is_catching_up(id)
+    }
+
+    /// Whether we are fetching or merging messages that we have missed of this ordered log.
+    pub(crate) fn is_catching_up(&self, id: LogId) -> bool {
+        !id.is_latest()
+            && (self.logs.get(id).is_some_and(Log::is_catching_up) || self.inbox.is_merging(id))
     }
 
     pub(crate) const fn set_lists_everybody(&mut self, lists_everybody: bool) {

@@ -569,17 +569,17 @@ fn a_neighbour_with_a_wrong_clock_may_pass_on_what_others_with_that_clock_say() 
 }
 
 #[test]
-fn an_answer_is_limited_and_its_price_is_known_beforehand() {
+fn an_answer_is_limited_and_only_its_first_copy_is_free() {
     let mut member = Member::new(1, 9);
     let said: Vec<_> = (1..=300).map(|at| member.message(1, 1, at)).collect();
     for message in &said {
         member.handle(arrival(member.links[0], message));
     }
-    assert_eq!(
-        member.broadcast.answer_len(&want(&said[0])),
-        256 * said[0].bytes.len()
-    );
+    let price =
+        |member: &Member| (member.broadcast).charged_bytes(member.links[0], &want(&said[0]));
+    assert_eq!(price(&member), 0);
     assert_eq!(member.kept(&said[0]), Vec::from_iter(1..=256));
+    assert_eq!(price(&member), 256 * said[0].bytes.len());
 }
 
 /// A member accepts twice what an author may send while its messages are kept. Fetching is faster

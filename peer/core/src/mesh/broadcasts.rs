@@ -192,6 +192,11 @@ impl Mesh {
             })
     }
 
+    /// Whether we are fetching reliable broadcasts that we have missed of this run of a member.
+    pub(crate) fn is_catching_up(&self, member: PeerId, epoch: u64) -> bool {
+        (self.broadcast).is_catching_up(LogId::new(member, epoch, false))
+    }
+
     /// How many `latest` keys of other members keep getting new values.
     pub(crate) fn moving_keys(&self, now: Now) -> usize {
         self.broadcast.moving_keys(now)

@@ -57,10 +57,21 @@ impl Peer {
         self.set_run(member, Some(epoch));
     }
 
-    /// Reports a member's `leave`, as soon as the broadcasts before its goodbye are delivered.
+    /// Reports a member's `leave`, as soon as the broadcasts before its goodbye are delivered, and
+    /// those that we are fetching after an absence.
     pub(super) fn unlist(&mut self, member: PeerId) {
-        let is_listed = self.presence.has(member);
-        match self.members.goodbye_of(member).filter(|_| is_listed) {
+        // Without a tracker, it may be this peer that is cut off.
+        if self.room.election.count.others.is_some() && self.members.is_lost(member) {
+            self.mesh.on_author_gone(member);
+        }
+        let run = self.presence.runs.get(&member).and_then(|&epoch| {
+            // A goodbye that was said during our absence does not reach us.
+            let log_ends = [0; 2];
+            let missed =
+                (self.mesh.is_catching_up(member, epoch)).then_some(Run { epoch, log_ends });
+            self.members.goodbye_of(member).or(missed)
+        });
+        match run {
             Some(run) => {
                 let path = self.mesh.median_round_trip() * LAST_BROADCASTS_ROUND_TRIPS;
                 let until = self.now.mono + LAST_BROADCASTS_TIMEOUT + path;
@@ -85,10 +96,6 @@ impl Peer {
 
     fn report_leave(&mut self, member: PeerId) {
         self.presence.leaving.remove(&member);
-        // Without a tracker, it may be this peer that is cut off.
-        if self.room.election.count.others.is_some() && self.members.is_lost(member) {
-            self.mesh.on_author_gone(member);
-        }
         self.seen.on_leave(member);
         self.set_run(member, None);
         self.out.push_back(Output::Unlisted(member));

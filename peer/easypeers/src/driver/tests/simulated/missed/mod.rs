@@ -1,6 +1,7 @@
 //! A member that has been away gets each broadcast that it has missed, or else `lagged`. It gets
 //! nothing that was not meant for it.
 
+mod backlog;
 mod current;
 mod room;
 

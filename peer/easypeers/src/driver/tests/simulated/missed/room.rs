@@ -1,7 +1,7 @@
 //! A room at the real tracker whose members can be stopped, and what each of them has read.
 
 use std::net::Ipv4Addr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -19,6 +19,8 @@ pub(super) struct Room {
     pub(super) tracker: RealTracker,
     pub(super) backend: Option<Arc<Backend>>,
     udp: Udp,
+    /// The bandwidth of the members that start from now on.
+    pub(super) bits_per_second: AtomicU32,
     /// How many processes have started.
     runs: AtomicU64,
 }
@@ -41,6 +43,7 @@ pub(super) fn on_both_transports(
                 tracker,
                 backend: pass_lifetime.map(|time| Arc::new(Backend::with_lifetime(time))),
                 udp,
+                bits_per_second: AtomicU32::new(100_000_000),
                 runs: AtomicU64::new(0),
             };
             test(&room).await;
@@ -99,6 +102,7 @@ impl Room {
     ) -> Person {
         let host = self.tracker.host(Line {
             latency: ms(15),
+            bits_per_second: self.bits_per_second.load(Ordering::Relaxed).into(),
             ..Line::default()
         });
         host.set_udp(self.udp);

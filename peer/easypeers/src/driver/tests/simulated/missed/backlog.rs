@@ -1,0 +1,105 @@
+//! A member returns to about as many missed messages as the others can keep, or to more.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use futures_util::future::join;
+use tokio::time::{Instant, sleep};
+
+use super::super::{ms, seconds, until};
+use super::room::{Person, on_both_transports};
+use super::{RETURN_TIME, bring_back};
+
+/// Says `count` numbered lines of this many bytes, with a pause after each.
+async fn talk(author: &Person, count: usize, bytes: usize, pause: Duration) {
+    for number in 0..count {
+        author.say(&format!("{number:<bytes$}")).await;
+        sleep(pause).await;
+    }
+}
+
+/// The numbers of the lines that `reader` has from `author`, and the word `leave` in its place.
+fn story(reader: &Person, author: &Person) -> Vec<String> {
+    let entries = reader.story_of(author).into_iter();
+    let entries = entries.filter(|entry| entry != "join");
+    entries.map(|entry| entry.trim().to_owned()).collect()
+}
+
+fn lines_then_leave(count: usize) -> Vec<String> {
+    let lines = (0..count).map(|number| number.to_string());
+    lines.chain(["leave".to_owned()]).collect()
+}
+
+#[test]
+#[ignore = "slow"]
+fn one_neighbour_supplies_all_that_it_keeps_at_once_and_the_authors_leave_follows() {
+    on_both_transports(None, async |room| {
+        let [chloe, anna, ben] = room.fill().await;
+        ben.go_away();
+        talk(&anna, 300, 12_000, ms(50)).await;
+        anna.close().await;
+        bring_back(&ben).await;
+        assert_eq!(story(&ben, &anna), lines_then_leave(300));
+        assert!(!ben.has_lagged() && !chloe.has_lagged());
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn on_a_slow_line_the_leave_waits_for_as_long_as_its_authors_lines_keep_coming() {
+    on_both_transports(None, async |room| {
+        let [_chloe, anna] = room.fill().await;
+        room.bits_per_second.store(1_000_000, Relaxed);
+        let ben = room.join(2).await;
+        sleep(seconds(5)).await;
+        ben.go_away();
+        talk(&anna, 300, 6000, ms(50)).await;
+        anna.close().await;
+        ben.come_back();
+        sleep(seconds(40)).await;
+        assert_eq!(story(&ben, &anna), lines_then_leave(300));
+        assert!(!ben.has_lagged());
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn after_an_overflow_the_newest_lines_come_promptly_although_an_author_closes() {
+    on_both_transports(None, async |room| {
+        let [anna, chloe, ben] = room.fill().await;
+        ben.go_away();
+        join(
+            talk(&anna, 750, 3500, ms(20)),
+            talk(&chloe, 750, 3500, ms(20)),
+        )
+        .await;
+        ben.come_back();
+        let closing = async {
+            sleep(ms(300)).await;
+            anna.close().await;
+        };
+        join(closing, sleep(RETURN_TIME)).await;
+        for author in [&anna, &chloe] {
+            assert!(story(&ben, author).contains(&"749".to_owned()));
+        }
+        assert!(ben.has_lagged());
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn after_an_overflow_closing_does_not_wait_once_the_reader_has_the_newest_line() {
+    on_both_transports(None, async |room| {
+        let [anna, ben] = room.fill().await;
+        ben.go_away();
+        talk(&anna, 1000, 4500, ms(15)).await;
+        ben.come_back();
+        until("the last line", || {
+            story(&ben, &anna).contains(&"999".to_owned())
+        })
+        .await;
+        let began = Instant::now();
+        anna.close().await;
+        assert!(began.elapsed() < seconds(2), "{:?}", began.elapsed());
+    });
+}
