@@ -165,6 +165,10 @@ test('while the tracker is down, the notes are not called saved, and the status 
   const { page } = anna
   await write(anna, 'one')
   await lab.tracker.kill()
+  // The library reports an outage only once. By the second failed request, it has done so while everything was still saved.
+  const storeFails = () => page.waitForEvent('requestfailed', request => request.url().includes('easypeers/store'))
+  await storeFails()
+  await storeFails()
   await page.fill('#note', 'one two')
   await shows(anna, 'note-state', /Not saved: /)
   await page.click('#lower')

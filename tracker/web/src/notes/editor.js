@@ -95,15 +95,19 @@ export function edit (peer, box, { name, keep }, { onEdit, onState }) {
   /** @type {Error | undefined} */
   let trouble
   function report () {
-    if (isLoaded && provider.saved) trouble = undefined
-    if (!isClosed) onState({ others: provider.awareness.getStates().size - 1, isLoaded, isSaved: provider.saved, trouble })
+    // An outage is reported only once, perhaps before the next edit. So its error is kept until something is saved.
+    const isSaved = provider.saved
+    if (!isClosed) onState({ others: provider.awareness.getStates().size - 1, isLoaded, isSaved, trouble: isLoaded && isSaved ? undefined : trouble })
   }
   provider.on('error', error => {
     if (error.code) trouble = error
     if (error.code === 'deleted') stopEditing()
     report()
   })
-  provider.on('saved', report)
+  provider.on('saved', () => {
+    if (provider.saved) trouble = undefined
+    report()
+  })
   shared.on('update', report)
   provider.awareness.on('change', report)
   // Publish an awareness state, by which the other editors count this one.
