@@ -131,17 +131,23 @@ test('a saved edit can be read although it builds on one whose author never save
 test('a member fills in what a restored backup lacks', { timeout }, async () => {
   const server = await own(startStore())
   const [topic, options, backup] = [hex20(), { trackers: server.ws }, path.join(folder, hex20())]
-  const author = await synced(open(topic, options))
+  let mayAsk
+  const proxy = await own(startProxy(server, () => mayAsk))
+  const author = await synced(open(topic, { ...options, keep: proxy.ws }))
   type(author, 'one ')
   await saved(author)
   await cp(server.folder, backup, { recursive: true })
   type(author, 'two ')
   await saved(author)
+  // The author repairs the store as soon as it reaches the tracker again, so it has to wait until we have looked.
+  const { promise, resolve: allow } = Promise.withResolvers()
+  mayAsk = promise
   await server.kill()
   await rm(server.folder, { recursive: true })
   await cp(backup, server.folder, { recursive: true })
   await server.start()
   assert.equal(await stored(topic, options), 'one ')
+  allow()
   type(author, 'three')
   await saved(author)
   assert.equal(await stored(topic, options), 'one two three')
