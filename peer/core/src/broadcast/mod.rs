@@ -525,7 +525,7 @@ impl Broadcast {
 
     /// Notes that a member has vanished, so that its messages should not wait long for the
     /// pieces of an earlier one.
-    pub(crate) fn on_author_gone(&mut self, author: PeerId) {
+    pub(crate) fn on_author_gone(&mut self, now: Mono, author: PeerId) {
         let is_kept_for_others = |message: &Signed| {
             (message
                 .log
@@ -534,7 +534,7 @@ impl Broadcast {
         };
         let is_blocker =
             |message: &Signed| self.inbox.blockers().any(|other| other.id == message.id);
-        self.large.on_author_gone(&|message| {
+        self.large.on_author_gone(now, &|message| {
             message.origin == author && (is_blocker(message) || is_kept_for_others(message))
         });
     }

@@ -62,7 +62,7 @@ impl Peer {
     pub(super) fn unlist(&mut self, member: PeerId) {
         // Without a tracker, it may be this peer that is cut off.
         if self.room.election.count.others.is_some() && self.members.is_lost(member) {
-            self.mesh.on_author_gone(member);
+            self.mesh.on_author_gone(self.now.mono, member);
         }
         let run = self.presence.runs.get(&member).and_then(|&epoch| {
             // A goodbye that was said during our absence does not reach us.

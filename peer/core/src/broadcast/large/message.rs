@@ -74,8 +74,9 @@ pub(super) struct LargeMessage {
     pub(super) since: Mono,
     /// When a piece was last received or served, or was requested while none was in flight.
     pub(super) last_progress: Mono,
-    /// When the last piece arrived, or the download started.
-    pub(super) last_piece: Mono,
+    /// From when a stall counts if the author has vanished. That is the start of the download, or
+    /// the last piece of any message of that author, because their downloads take turns.
+    pub(super) stalled_since: Mono,
     /// When to check whether the download has stalled.
     pub(super) due: Mono,
     /// The number of timeouts since the last piece arrived.
@@ -113,7 +114,7 @@ impl LargeMessage {
             is_confirmed: false,
             since: now,
             last_progress: now,
-            last_piece: now,
+            stalled_since: now,
             due: now + PIECE_TIMEOUT,
             timeouts: 0,
             is_refused: false,
@@ -276,7 +277,7 @@ impl LargeMessage {
     /// When we give the message up, if its author has vanished and no neighbour has all of it.
     pub(super) fn abandoned_at(&self) -> Option<Mono> {
         let is_lost = self.is_orphan && !self.readers.values().any(|reader| reader.is_done);
-        is_lost.then(|| self.last_piece + PIECE_TIMEOUT)
+        is_lost.then(|| self.stalled_since + PIECE_TIMEOUT)
     }
 
     /// Assembles the complete message for the application.

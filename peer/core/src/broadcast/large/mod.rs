@@ -338,9 +338,14 @@ impl LargeMessages {
 
     /// Notes that the author of the selected messages has vanished. Each is given up as soon as its
     /// download stalls, unless a neighbour has all of its pieces.
-    pub(super) fn on_author_gone(&mut self, is_meant: &dyn Fn(&Signed) -> bool) {
+    pub(super) fn on_author_gone(&mut self, now: Mono, is_meant: &dyn Fn(&Signed) -> bool) {
         for held in self.held.incomplete.values_mut() {
             held.is_orphan |= is_meant(&held.message);
+            // We were away when the neighbours reported having a missed message, so they get time
+            // to take over from the author.
+            if held.way.is_fetched && is_meant(&held.message) {
+                held.stalled_since = now;
+            }
         }
     }
 
@@ -430,7 +435,7 @@ impl LargeMessages {
         }
         held.timeouts = 0;
         held.received = held.received.saturating_add(1);
-        (held.last_progress, held.last_piece) = (now, now);
+        held.last_progress = now;
         held.due = now + PIECE_TIMEOUT;
         held.replace_slow_source(now, neighbors);
         let readers = held.readers.iter_mut();
@@ -457,6 +462,11 @@ impl LargeMessages {
         if held.is_complete() {
             taken.whole = Some(held.finish(neighbors, out));
             self.held.finish(&message);
+        }
+        for held in self.held.incomplete.values_mut() {
+            if held.message.origin == author {
+                held.stalled_since = now;
+            }
         }
         if let Some(source) = source {
             self.request_pieces(now, source, author, out);

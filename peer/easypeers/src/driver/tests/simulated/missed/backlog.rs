@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::{ms, seconds, until};
 use super::room::{Person, on_both_transports};
-use super::{RETURN_TIME, bring_back};
+use super::{RETURN_TIME, bring_back, photo};
 
 /// Says `count` numbered lines of this many bytes, with a pause after each.
 async fn talk(author: &Person, count: usize, bytes: usize, pause: Duration) {
@@ -101,5 +101,26 @@ fn after_an_overflow_closing_does_not_wait_once_the_reader_has_the_newest_line()
         let began = Instant::now();
         anna.close().await;
         assert!(began.elapsed() < seconds(2), "{:?}", began.elapsed());
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn missed_photos_come_from_another_member_when_their_author_is_killed_meanwhile() {
+    on_both_transports(None, async |room| {
+        let [anna, _chloe] = room.fill().await;
+        room.bits_per_second.store(10_000_000, Relaxed);
+        let ben = room.join(2).await;
+        sleep(seconds(5)).await;
+        ben.go_away();
+        for _ in 0..12 {
+            anna.say(&photo(1)).await;
+            sleep(seconds(1)).await;
+        }
+        ben.come_back();
+        sleep(seconds(1)).await;
+        anna.go_away();
+        sleep(seconds(40)).await;
+        assert_eq!((ben.read("chat").len(), ben.has_lagged()), (12, false));
     });
 }
