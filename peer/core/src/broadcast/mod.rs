@@ -525,7 +525,7 @@ impl Broadcast {
 
     /// Notes that a member has vanished, so that its messages should not wait long for the
     /// pieces of an earlier one.
-    pub(crate) fn on_author_gone(&mut self, now: Mono, author: PeerId) {
+    pub(crate) fn on_author_gone(&mut self, now: Mono, author: PeerId, has_crashed: bool) {
         let is_kept_for_others = |message: &Signed| {
             (message
                 .log
@@ -534,7 +534,7 @@ impl Broadcast {
         };
         let is_blocker =
             |message: &Signed| self.inbox.blockers().any(|other| other.id == message.id);
-        self.large.on_author_gone(now, &|message| {
+        self.large.on_author_gone(now, has_crashed, &|message| {
             message.origin == author && (is_blocker(message) || is_kept_for_others(message))
         });
     }
@@ -548,6 +548,7 @@ impl Broadcast {
         self.logs.get(id).map_or(0, |log| log.have.max(log.excused)) < end
             || self.inbox.holds(id)
             || self.is_catching_up(id)
+            || (id.is_latest() && self.large.is_fetching(id))
     }
 
     /// Whether we are fetching or merging messages that we have missed of this ordered log.

@@ -152,8 +152,8 @@ impl Mesh {
     }
 
     /// Notes that a member has left the room, so that it will send no more pieces.
-    pub(crate) fn on_author_gone(&mut self, now: Mono, author: PeerId) {
-        self.broadcast.on_author_gone(now, author);
+    pub(crate) fn on_author_gone(&mut self, now: Mono, author: PeerId, has_crashed: bool) {
+        self.broadcast.on_author_gone(now, author, has_crashed);
     }
 
     /// Notes that the application's list has another run of this member, with the `new` epoch, or

@@ -15,6 +15,7 @@ use easypeers_proto::crypto::record::{Record, Run};
 
 use super::{Origin, Output, Peer};
 use crate::map::Map;
+use crate::reasons::LeaveReason;
 use crate::time::Mono;
 
 /// How long a `leave` waits for broadcasts that have not begun to arrive, and for how many round
@@ -62,7 +63,8 @@ impl Peer {
     pub(super) fn unlist(&mut self, member: PeerId) {
         // Without a tracker, it may be this peer that is cut off.
         if self.room.election.count.others.is_some() && self.members.is_lost(member) {
-            self.mesh.on_author_gone(self.now.mono, member);
+            let has_crashed = self.members.why_gone(member) == LeaveReason::Crashed;
+            self.mesh.on_author_gone(self.now.mono, member, has_crashed);
         }
         let run = self.presence.runs.get(&member).and_then(|&epoch| {
             // A goodbye that was said during our absence does not reach us.

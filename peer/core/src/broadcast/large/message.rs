@@ -83,8 +83,8 @@ pub(super) struct LargeMessage {
     pub(super) timeouts: u8,
     /// The first source has said that it lacks the message.
     pub(super) is_refused: bool,
-    /// The author has vanished.
-    pub(super) is_orphan: bool,
+    /// If the author has vanished, how long the download may stall.
+    pub(super) orphan_patience: Option<Duration>,
     /// When the source's speed was last checked, and how many pieces we had then.
     last_speed_check: (Mono, usize),
     /// If that check replaced the source, the number of pieces that the old source sent in its last
@@ -118,7 +118,7 @@ impl LargeMessage {
             due: now + PIECE_TIMEOUT,
             timeouts: 0,
             is_refused: false,
-            is_orphan: false,
+            orphan_patience: None,
             last_speed_check: (now, 0),
             previous_source_pieces: 0,
             was_author_asked: false,
@@ -276,8 +276,9 @@ impl LargeMessage {
 
     /// When we give the message up, if its author has vanished and no neighbour has all of it.
     pub(super) fn abandoned_at(&self) -> Option<Mono> {
-        let is_lost = self.is_orphan && !self.readers.values().any(|reader| reader.is_done);
-        is_lost.then(|| self.stalled_since + PIECE_TIMEOUT)
+        let is_elsewhere = || self.readers.values().any(|reader| reader.is_done);
+        let patience = self.orphan_patience.filter(|_| !is_elsewhere())?;
+        Some(self.stalled_since + patience)
     }
 
     /// Assembles the complete message for the application.

@@ -53,6 +53,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
+use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Chunk, ChunkRequest, MAX_INDICES, NoChunks, Way};
 use easypeers_proto::{MessageId, PeerId};
 
@@ -336,14 +337,21 @@ impl LargeMessages {
         }
     }
 
-    /// Notes that the author of the selected messages has vanished. Each is given up as soon as its
-    /// download stalls, unless a neighbour has all of its pieces.
-    pub(super) fn on_author_gone(&mut self, now: Mono, is_meant: &dyn Fn(&Signed) -> bool) {
-        for held in self.held.incomplete.values_mut() {
-            held.is_orphan |= is_meant(&held.message);
+    /// Notes that the author of the selected messages has vanished. Each is given up when its
+    /// download stalls, unless a neighbour has all of its pieces. That takes seconds if the author
+    /// `has_crashed`. Otherwise it may only be frozen, and gets a minute to return.
+    pub(super) fn on_author_gone(
+        &mut self,
+        now: Mono,
+        has_crashed: bool,
+        is_meant: &dyn Fn(&Signed) -> bool,
+    ) {
+        let timeouts = if has_crashed { 1 } else { MAX_TIMEOUTS.into() };
+        for held in (self.held.incomplete.values_mut()).filter(|held| is_meant(&held.message)) {
+            held.orphan_patience = Some(PIECE_TIMEOUT * timeouts);
             // We were away when the neighbours reported having a missed message, so they get time
             // to take over from the author.
-            if held.way.is_fetched && is_meant(&held.message) {
+            if held.way.is_fetched {
                 held.stalled_since = now;
             }
         }
@@ -351,8 +359,16 @@ impl LargeMessages {
 
     pub(super) fn on_author_back(&mut self, author: PeerId) {
         for held in self.held.incomplete.values_mut() {
-            held.is_orphan &= held.message.origin != author;
+            held.orphan_patience
+                .take_if(|_| held.message.origin == author);
         }
+    }
+
+    /// Whether we are fetching a message of this log, or are about to.
+    pub(super) fn is_fetching(&self, log: LogId) -> bool {
+        let is_of_log = |held: &LargeMessage| held.message.log == Some(log);
+        self.held.incomplete.values().any(|held| is_of_log(held))
+            || self.queue.waiting.iter().any(is_of_log)
     }
 
     /// Whether we have this message, or are about to fetch it.

@@ -124,3 +124,21 @@ fn missed_photos_come_from_another_member_when_their_author_is_killed_meanwhile(
         assert_eq!((ben.read("chat").len(), ben.has_lagged()), (12, false));
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn the_photo_of_an_author_that_stalls_during_the_upload_arrives_after_its_return() {
+    on_both_transports(None, async |room| {
+        let [anna, ben, chloe] = room.fill().await;
+        anna.say(&photo(12)).await;
+        anna.say("after").await;
+        sleep(ms(100)).await;
+        anna.sleep();
+        sleep(seconds(25)).await;
+        anna.come_back();
+        sleep(seconds(20)).await;
+        for person in [ben, chloe] {
+            assert_eq!((person.read("chat").len(), person.has_lagged()), (2, false));
+        }
+    });
+}

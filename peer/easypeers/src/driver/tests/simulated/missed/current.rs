@@ -208,3 +208,18 @@ fn pointers_slow_down_in_a_busy_room_and_end_at_their_last_positions() {
         }
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_large_current_value_comes_before_the_leave_of_its_author() {
+    on_both_transports(None, async |room| {
+        let people = room.fill::<6>().await;
+        let (anna, others) = people.split_first().unwrap();
+        point(anna, "picture", &photo(1)).await;
+        anna.close().await;
+        sleep(seconds(10)).await;
+        for person in others {
+            assert_eq!(person.story_of(anna), ["join", "xxxxxxxxxx", "leave"]);
+        }
+    });
+}
