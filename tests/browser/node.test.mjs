@@ -214,7 +214,7 @@ test('`process.exit` while messages flow ends the process as it should, and neig
   })
   const exits = []
   for (let count = 0; count < 6; count++) {
-    exits.push(await run('exit.cjs', `const Easypeers = require('easypeers')
+    exits.push(await run(`exit-${count}.cjs`, `const Easypeers = require('easypeers')
 const easypeers = new Easypeers(process.argv[2], { rate: ${JSON.stringify(rate)} })
 let heard = 0
 easypeers.on('message', () => {
