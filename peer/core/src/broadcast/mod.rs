@@ -265,7 +265,7 @@ impl Broadcast {
         self.spare_trackers(now, neighbors);
         self.tell_due(clocks, now);
         let is_current = |message: &Signed| self.logs.is_current(message);
-        (self.large).on_timeout(now, neighbors, &is_current, &mut self.out);
+        (self.large).on_timeout(now, neighbors, &is_current, self.is_alone, &mut self.out);
     }
 
     /// Skips the large messages that were lost, and brings the logs and the inbox within their
@@ -524,8 +524,8 @@ impl Broadcast {
     }
 
     /// Notes that a member has vanished, so that its messages should not wait long for the
-    /// pieces of an earlier one.
-    pub(crate) fn on_author_gone(&mut self, now: Mono, author: PeerId, has_crashed: bool) {
+    /// pieces of an earlier one. Without an `author`, that holds for the messages of all members.
+    pub(crate) fn on_author_gone(&mut self, now: Mono, author: Option<PeerId>, has_crashed: bool) {
         let is_kept_for_others = |message: &Signed| {
             (message
                 .log
@@ -535,8 +535,13 @@ impl Broadcast {
         let is_blocker =
             |message: &Signed| self.inbox.blockers().any(|other| other.id == message.id);
         self.large.on_author_gone(now, has_crashed, &|message| {
-            message.origin == author && (is_blocker(message) || is_kept_for_others(message))
+            author.is_none_or(|author| message.origin == author)
+                && (is_blocker(message) || is_kept_for_others(message))
         });
+    }
+
+    pub(crate) fn expect_no_author_back(&mut self) {
+        self.large.expect_no_author_back();
     }
 
     pub(crate) fn on_author_back(&mut self, author: PeerId) {
@@ -545,10 +550,15 @@ impl Broadcast {
 
     /// Whether the application still waits for a message of this log, which ends with this number.
     pub(crate) fn has_more_of(&self, id: LogId, end: u64) -> bool {
-        self.logs.get(id).map_or(0, |log| log.have.max(log.excused)) < end
+        let log = self.logs.get(id);
+        let is_current = |manifest: &Signed| {
+            manifest.log == Some(id)
+                && log.is_some_and(|log| log.keeps(manifest.sequence) && !log.is_replaced(manifest))
+        };
+        log.map_or(0, |log| log.have.max(log.excused)) < end
             || self.inbox.holds(id)
             || self.is_catching_up(id)
-            || (id.is_latest() && self.large.is_fetching(id))
+            || (id.is_latest() && self.large.downloads().any(is_current))
     }
 
     /// Whether we are fetching or merging messages that we have missed of this ordered log.

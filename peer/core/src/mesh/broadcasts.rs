@@ -152,7 +152,7 @@ impl Mesh {
     }
 
     /// Notes that a member has left the room, so that it will send no more pieces.
-    pub(crate) fn on_author_gone(&mut self, now: Mono, author: PeerId, has_crashed: bool) {
+    pub(crate) fn on_author_gone(&mut self, now: Mono, author: Option<PeerId>, has_crashed: bool) {
         self.broadcast.on_author_gone(now, author, has_crashed);
     }
 
@@ -177,6 +177,11 @@ impl Mesh {
     /// values of authors that it does not list.
     pub(crate) const fn set_lists_everybody(&mut self, lists_everybody: bool) {
         self.broadcast.set_lists_everybody(lists_everybody);
+    }
+
+    /// Stops waiting for vanished authors to finish their uploads.
+    pub(crate) fn expect_no_author_back(&mut self) {
+        self.broadcast.expect_no_author_back();
     }
 
     /// Whether broadcasts of a run that has ended are on their way to the application. Those that

@@ -64,7 +64,9 @@ impl Peer {
         // Without a tracker, it may be this peer that is cut off.
         if self.room.election.count.others.is_some() && self.members.is_lost(member) {
             let has_crashed = self.members.why_gone(member) == LeaveReason::Crashed;
-            self.mesh.on_author_gone(self.now.mono, member, has_crashed);
+            // The last other member takes along what it held of earlier authors.
+            let author = (self.members.digest().count > 1).then_some(member);
+            self.mesh.on_author_gone(self.now.mono, author, has_crashed);
         }
         let run = self.presence.runs.get(&member).and_then(|&epoch| {
             // A goodbye that was said during our absence does not reach us.
@@ -86,9 +88,18 @@ impl Peer {
 
     pub(super) fn advance_presence(&mut self) {
         self.mesh.set_lists_everybody(!self.members.is_partial());
+        // A frozen author keeps its socket, so the tracker would count more members than we list.
+        let listed = self.members.digest().count as usize;
+        if (self.room.election.count.others).is_some_and(|others| others < listed) {
+            self.mesh.expect_no_author_back();
+        }
         let is_done = |(member, (run, until)): &(&PeerId, &(Run, Mono))| {
-            let may_arrive = self.now.mono < *until && self.is_linked();
-            !self.mesh.has_more_of(**member, *run, may_arrive)
+            let (is_overdue, is_linked) = (self.now.mono >= *until, self.is_linked());
+            // Without a link, a download may stall for any length of time.
+            (is_overdue && !is_linked)
+                || !self
+                    .mesh
+                    .has_more_of(**member, *run, is_linked && !is_overdue)
         };
         let done = self.presence.leaving.iter().filter(is_done);
         for member in done.map(|(member, _)| *member).collect::<Vec<_>>() {

@@ -53,7 +53,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
-use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Chunk, ChunkRequest, MAX_INDICES, NoChunks, Way};
 use easypeers_proto::{MessageId, PeerId};
 
@@ -357,6 +356,13 @@ impl LargeMessages {
         }
     }
 
+    /// Treats all vanished authors as crashed.
+    pub(super) fn expect_no_author_back(&mut self) {
+        for held in self.held.incomplete.values_mut() {
+            held.orphan_patience = held.orphan_patience.and(Some(PIECE_TIMEOUT));
+        }
+    }
+
     pub(super) fn on_author_back(&mut self, author: PeerId) {
         for held in self.held.incomplete.values_mut() {
             held.orphan_patience
@@ -364,11 +370,10 @@ impl LargeMessages {
         }
     }
 
-    /// Whether we are fetching a message of this log, or are about to.
-    pub(super) fn is_fetching(&self, log: LogId) -> bool {
-        let is_of_log = |held: &LargeMessage| held.message.log == Some(log);
-        self.held.incomplete.values().any(|held| is_of_log(held))
-            || self.queue.waiting.iter().any(is_of_log)
+    /// The manifests of the messages that we are fetching, or are about to.
+    pub(super) fn downloads(&self) -> impl Iterator<Item = &Signed> {
+        let begun = self.held.incomplete.values().map(|held| &*held.message);
+        begun.chain(self.queue.waiting.iter().map(|held| &*held.message))
     }
 
     /// Whether we have this message, or are about to fetch it.
@@ -647,6 +652,7 @@ impl LargeMessages {
         now: Mono,
         neighbors: &Neighbors,
         is_current: &dyn Fn(&Signed) -> bool,
+        is_alone: bool,
         out: &mut Vec<Output>,
     ) {
         // No piece can cross a paused link, so its transfers must not time out.
@@ -682,7 +688,8 @@ impl LargeMessages {
             if has_timed_out || source.is_none() {
                 held.cancel_requests();
                 // While we are cut off, nobody has failed to send the message.
-                held.timeouts = (held.timeouts).saturating_add(neighbors.has_mesh_link().into());
+                let is_cut_off = !neighbors.has_mesh_link() && !is_alone;
+                held.timeouts = held.timeouts.saturating_add((!is_cut_off).into());
                 // Any neighbour may have the message by now, even if it never sent us the manifest.
                 for (link, _) in neighbors.mesh_links() {
                     if !held.sources.contains(&link) {

@@ -219,7 +219,7 @@ fn asking_for_more_missing_pieces_than_one_may_wait_for_costs_something() {
 /// Advances to the next deadline. Returns that time and the requests made then.
 fn wait(all: &mut LargeMessages, neighbors: &Neighbors) -> (Mono, Vec<(LinkId, usize)>) {
     let (due, mut out) = (all.deadline().unwrap(), Vec::new());
-    all.on_timeout(due, neighbors, &|_| false, &mut out);
+    all.on_timeout(due, neighbors, &|_| false, false, &mut out);
     all.check();
     (due, asked(&mut out))
 }
@@ -269,14 +269,14 @@ fn patience_is_measured_in_progress() {
     let mut now = Mono::ZERO;
     for (message, index) in [(0, 0), (0, 1), (0, 2), (0, 3), (1, 0)] {
         now += Duration::from_secs(3);
-        all.on_timeout(now, &neighbors, &|_| false, &mut out);
+        all.on_timeout(now, &neighbors, &|_| false, false, &mut out);
         all.on_chunk(now, &neighbors, chunk(&messages[message], index), &mut out);
     }
     let asked_there = asked(&mut out)
         .into_iter()
         .filter(|(link, _)| *link == other);
     assert_eq!(asked_there.count(), 0);
-    all.on_timeout(now + PIECE_TIMEOUT, &neighbors, &|_| false, &mut out);
+    all.on_timeout(now + PIECE_TIMEOUT, &neighbors, &|_| false, false, &mut out);
     let links: Vec<LinkId> = asked(&mut out).into_iter().map(|(link, _)| link).collect();
     assert!(links.contains(&other), "nothing comes any more");
 }
@@ -287,7 +287,7 @@ fn a_download_waits_for_a_link_after_its_only_source_has_refused_and_gone() {
     all.offer(Mono::ZERO, LinkId(1), &message, &mut out);
     all.on_refusal(Mono::ZERO, LinkId(1), &message.id);
     all.forget_link(Mono::ZERO, LinkId(1));
-    all.on_timeout(PIECE_TIMEOUT, &neighbors(6), &|_| false, &mut out);
+    all.on_timeout(PIECE_TIMEOUT, &neighbors(6), &|_| false, false, &mut out);
     assert!(all.has(&message.id));
 }
 
@@ -392,7 +392,7 @@ fn fill_with_others(
                 all.on_chunk(now, &nobody, chunk, &mut out);
             }
         }
-        all.on_timeout(now, &nobody, &|_| false, &mut out);
+        all.on_timeout(now, &nobody, &|_| false, false, &mut out);
         all.check();
     }
     (others, now)
@@ -600,7 +600,7 @@ fn a_slow_source_is_replaced_by_a_neighbour_that_has_all_of_it() {
     for index in 0..64 {
         now += SECOND * 39 / 10;
         all.on_chunk(now, &nobody, chunk(&message, index), &mut out);
-        all.on_timeout(now, &nobody, &|_| false, &mut out);
+        all.on_timeout(now, &nobody, &|_| false, false, &mut out);
         if asked(&mut out).iter().any(|(link, _)| *link == OTHER) {
             assert!(now < SECOND * 40, "{now:?}");
             return;

@@ -142,3 +142,31 @@ fn the_photo_of_an_author_that_stalls_during_the_upload_arrives_after_its_return
         }
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_reader_goes_on_when_the_last_holder_of_missed_photos_is_killed() {
+    for (lines, wait) in [(&["after"][..], 15), (&[], 75)] {
+        on_both_transports(None, async |room| {
+            let [anna, chloe] = room.fill().await;
+            room.bits_per_second.store(10_000_000, Relaxed);
+            let ben = room.join(2).await;
+            sleep(seconds(5)).await;
+            ben.go_away();
+            anna.say(&photo(12)).await;
+            for line in lines {
+                anna.say(line).await;
+            }
+            sleep(seconds(14)).await;
+            ben.come_back();
+            sleep(seconds(2)).await;
+            anna.close().await;
+            sleep(seconds(1)).await;
+            chloe.process.kill();
+            sleep(seconds(10)).await;
+            assert!(ben.peer.members().is_empty());
+            sleep(seconds(wait - 10)).await;
+            assert!(ben.has_lagged() && ben.read("chat") == lines);
+        });
+    }
+}

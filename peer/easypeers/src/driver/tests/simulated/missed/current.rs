@@ -223,3 +223,20 @@ fn a_large_current_value_comes_before_the_leave_of_its_author() {
         }
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_leave_does_not_wait_for_a_large_value_that_was_replaced() {
+    on_both_transports(None, async |room| {
+        let [anna, ben, chloe] = room.fill().await;
+        for value in [&photo(5), &photo(5), "last"] {
+            point(&anna, "picture", value).await;
+            sleep(ms(60)).await;
+        }
+        anna.close().await;
+        sleep(seconds(2)).await;
+        for person in [ben, chloe] {
+            assert_eq!(person.story_of(&anna), ["join", "last", "leave"]);
+        }
+    });
+}
