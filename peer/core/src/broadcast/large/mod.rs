@@ -382,6 +382,10 @@ impl LargeMessages {
         self.held.get(id).is_some() || self.queue.waiting.iter().any(is_same)
     }
 
+    pub(super) fn is_complete(&self, id: &MessageId) -> bool {
+        self.held.complete.contains_key(id)
+    }
+
     /// This message for the application, if it is complete.
     pub(super) fn whole(&self, id: &MessageId) -> Option<Delivery> {
         self.held.complete.get(id).map(|held| held.assemble())

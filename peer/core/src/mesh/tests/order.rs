@@ -278,3 +278,21 @@ fn a_newcomer_in_a_stream_hears_it_within_a_second() {
     let heard = world.heard(2);
     assert!(sent.ends_with(&heard) && (120..=125).contains(&heard.len()));
 }
+
+#[test]
+fn a_large_value_is_confirmed_again_if_the_report_was_lost_with_its_link() {
+    let mut world = World::new(2, 4, 36);
+    let link = world.link(0, 1);
+    world.run(Duration::from_secs(1));
+    world.nodes[0].drops =
+        |frame| matches!(frame, Frame::ChunkRequest(request) if request.indices.is_empty());
+    let id = world.say_in(Lane(1), 0, 100_000, None).id;
+    world.run(Duration::from_secs(2));
+    assert_eq!(world.unconfirmed(), [id]);
+
+    world.nodes[0].drops = |_| false;
+    world.cut(link);
+    world.link(0, 1);
+    world.run(Duration::from_secs(2));
+    assert_eq!(world.unconfirmed(), []);
+}
