@@ -3879,7 +3879,7 @@ var import_node_net = require("node:net");
 var import_promises = require("node:timers/promises");
 var import_node_worker_threads2 = require("node:worker_threads");
 
-// ../../tmp/p9/wasm.js
+// tracker/web/pkg/wasm.js
 var Peer = class _Peer {
   __destroy_into_raw() {
     const ptr = this.__wbg_ptr;
