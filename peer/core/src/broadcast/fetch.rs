@@ -165,7 +165,7 @@ impl Broadcast {
         };
         let next_want = match log.fetch {
             Some(fetch) => Some(self.end_of(now, neighbors, fetch)),
-            None => self.next_to_ask(now, id, log).map(|(_, due)| due),
+            None => (self.next_to_ask(now, neighbors, id, log)).map(|(_, due)| due),
         };
         let end = self.end_of_patience(clocks, neighbors, id, log);
         let due = next_want.into_iter().chain(end).min();
@@ -267,7 +267,13 @@ impl Broadcast {
     }
 
     /// The neighbour that gets the log's next WANT, and when.
-    fn next_to_ask(&self, now: Mono, id: LogId, log: &Log) -> Option<(LinkId, Mono)> {
+    fn next_to_ask(
+        &self,
+        now: Mono,
+        neighbors: &Neighbors,
+        id: LogId,
+        log: &Log,
+    ) -> Option<(LinkId, Mono)> {
         if !self.logs.is_wanted(id) {
             return None;
         }
@@ -291,6 +297,10 @@ impl Broadcast {
             .filter(|(_, remote)| log.is_offered_by(remote));
         let times = offers.filter_map(|(link, remote)| {
             let (due, _) = remote.overdue?;
+            // A neighbour's own messages are exempt from the limits on strangers.
+            let is_own =
+                |link: &Link| LogId::new(link.peer, link.said().epoch, id.is_latest()) == id;
+            let is_refused = is_refused && !neighbors.get(*link).is_some_and(is_own);
             let delay = self.is_shunned(now, *link).then_some(SHUNNED_DELAY);
             let allowed = match self.outlets.get(link)?.wants.has(now, WANT_RATE) {
                 _ if is_refused && !is_backed => later(RETRY_TIME * 8),
@@ -327,7 +337,7 @@ impl Broadcast {
     fn begin_fetch(&mut self, clocks: Now, neighbors: &Neighbors, id: LogId) {
         let (now, start) = (clocks.mono, self.logs.start(clocks));
         let idle = self.logs.get(id).filter(|log| log.fetch.is_none());
-        let next = idle.and_then(|log| self.next_to_ask(now, id, log));
+        let next = idle.and_then(|log| self.next_to_ask(now, neighbors, id, log));
         let Some((link, _)) = next.filter(|(_, due)| *due <= now) else {
             return;
         };

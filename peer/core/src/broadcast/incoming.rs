@@ -205,9 +205,10 @@ impl Broadcast {
             }
         }
         // Most neighbours have a message that we have missed, and the others see our position.
-        // Overload makes every repair that slow, so those behind us are still waiting then.
+        // Overload makes every repair that slow, so those behind us are still waiting then. And
+        // the others fetch nothing of a stranger that lacks backing.
         let is_repair = self.traffic.is_overloaded(now) && now >= self.relinks_until;
-        if (!is_missed || is_repair) && (is_wanted || !way.is_fetched) {
+        if (!is_missed || is_repair || must_flood) && (is_wanted || !way.is_fetched) {
             self.traffic.note(now, message.is_large());
             self.push(now, neighbors, message, way, Some(link), must_flood);
         }

@@ -20,6 +20,7 @@ use crate::testing::{clocks, link_up, message, neighbors};
 use crate::time::Mono;
 
 mod paths;
+mod strangers;
 
 const SECOND: Duration = Duration::from_secs(1);
 
