@@ -165,7 +165,7 @@ export class Outbox {
   #trackUpload () {
     this.uploads++
     this.#peer().call('flushSilently')
-      .catch((/** @type {Error} */ error) => warnOnce(`a large broadcast may be lost: ${error.message}`))
+      .catch(() => warnOnce('a large broadcast may be lost: no other peer has confirmed it'))
       .finally(() => this.uploads--)
   }
 }
