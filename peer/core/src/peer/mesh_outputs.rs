@@ -275,19 +275,24 @@ impl Peer {
         };
         let is_withheld = |&(member, since_ms): &_| member == origin.from && born_ms < since_ms;
         let is_wanted = match message.is_ordered() {
-            true => {
-                born_ms >= self.renewal.readmitted_ms && !self.unblocked.iter().any(is_withheld)
-            }
+            true => !self.unblocked.iter().any(is_withheld),
             false => self.is_current(origin),
         };
         if !is_wanted {
             return;
         }
+        // States repair themselves, so their losses are not reported.
+        let is_promised = || {
+            message.is_ordered()
+                && message.lane != super::sender::STATE_LANE
+                && around.allows(origin.from)
+        };
+        if message.is_ordered() && born_ms < self.renewal.readmitted_ms {
+            return self.out.extend(is_promised().then_some(Output::Missed(1)));
+        }
         let may_be_lost = self.lacks_author_pass(origin)
-            && message.lane != super::sender::STATE_LANE
-            && message.is_ordered()
             && self.mesh.was_missed(self.now, born_ms)
-            && around.allows(origin.from);
+            && is_promised();
         if message.lane == Lane::PLAIN {
             let size = data.as_ref().map_or(message.bytes.len(), Vec::len);
             let plain = Output::Broadcast {

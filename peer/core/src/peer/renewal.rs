@@ -5,6 +5,7 @@
 //! it does after any outage.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use easypeers_proto::crypto::pass::{Login, Pass};
 
@@ -29,6 +30,10 @@ const MAX_OFFLINE_RETRY_DELAY_MS: u64 = 8_000;
 /// be dated in whole seconds.
 const EXPIRY_MARGIN_MS: u64 = 1_500;
 
+/// A backend also removes a user to change its role, or to end its other sessions. A peer that has
+/// its next pass within this time was not meant to miss anything.
+const MAX_BRIEF_REMOVAL: Duration = Duration::from_secs(10);
+
 /// When this peer stops using its own pass.
 fn usable_until_ms(pass: &Pass) -> u64 {
     let lifetime_ms = pass.expires_ms.saturating_sub(pass.issued_ms);
@@ -44,12 +49,12 @@ pub(super) struct Renewal {
     /// flight.
     ask_at_ms: Option<u64>,
     retry_delay_ms: u64,
-    /// The last pass was lost because the backend removed our user, and not because it expired.
-    is_removed: bool,
+    /// When the last pass was lost, if that was because the backend removed our user.
+    removed_at: Option<Mono>,
     /// Other members were listed when the last pass expired.
     had_other_members: bool,
-    /// When our user was admitted again after a removal, in milliseconds since 1970. The
-    /// application gets no earlier broadcasts.
+    /// When our user was admitted again after a lasting removal, in milliseconds since 1970.
+    /// The application gets `lagged` in place of earlier broadcasts.
     pub(super) readmitted_ms: u64,
 }
 
@@ -86,7 +91,7 @@ impl Peer {
         self.set_time(now);
         self.is_sending = true;
         let renewal = &mut self.renewal;
-        let longest = match renewal.pass.is_some() || renewal.is_removed {
+        let longest = match renewal.pass.is_some() || renewal.removed_at.is_some() {
             true => MAX_RETRY_DELAY_MS,
             false => MAX_OFFLINE_RETRY_DELAY_MS,
         };
@@ -124,9 +129,9 @@ impl Peer {
         let new = Renewal {
             pass: Some(Arc::clone(&pass)),
             ask_at_ms: Some(pass.issued_ms.midpoint(pass.expires_ms)),
-            readmitted_ms: match self.renewal.is_removed {
-                true => now.wall_ms,
-                false => self.renewal.readmitted_ms,
+            readmitted_ms: match self.renewal.removed_at {
+                Some(at) if now.mono > at + MAX_BRIEF_REMOVAL => now.wall_ms,
+                _ => self.renewal.readmitted_ms,
             },
             ..Renewal::default()
         };
@@ -153,7 +158,7 @@ impl Peer {
     /// Goes offline, because our pass has expired or our user was removed.
     pub fn lose_pass(&mut self, is_removed: bool) {
         if self.renewal.pass.take().is_some() {
-            self.renewal.is_removed = is_removed;
+            self.renewal.removed_at = is_removed.then_some(self.now.mono);
             self.renewal.had_other_members = !is_removed && self.members.list().next().is_some();
             self.sender.is_deserted = false;
             self.out.push_back(Output::PassLost { is_removed });

@@ -328,7 +328,24 @@ fn a_user_who_is_admitted_again_does_not_get_what_was_said_meanwhile() {
         sleep(RETURN_TIME).await;
         anna.say("welcome").await;
         sleep(seconds(1)).await;
-        ben.assert_chat(&["welcome"]);
+        assert_eq!(ben.read("chat"), ["welcome"]);
+        assert!(ben.has_lagged());
+    });
+}
+
+#[test]
+fn a_user_who_is_removed_to_change_its_role_misses_nothing() {
+    on_both_transports(LONG_PASSES, async |room| {
+        let [anna, _chloe, ben] = room.fill().await;
+        let (backend, user) = (room.backend.as_ref().unwrap(), ben.peer.me().user);
+        backend.latency_ms.store(1000, Relaxed);
+        let removal = Backend::removal(user.as_ref().map(User::id).unwrap());
+        room.tracker.post("/easypeers/removals", &removal).await;
+        until("the removal", || ben.peer.peers().is_empty()).await;
+        anna.say("meanwhile").await;
+        until("the return", || !ben.peer.peers().is_empty()).await;
+        sleep(RETURN_TIME).await;
+        ben.assert_chat(&["meanwhile"]);
     });
 }
 
