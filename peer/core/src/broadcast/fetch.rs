@@ -15,7 +15,7 @@ use std::time::Duration;
 use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Position, Positions, Want, Way};
 
-use super::log::{Fetch, Log, Remote};
+use super::log::{Entry, Fetch, Log, Remote};
 use super::logs::KEPT_FOR;
 use super::{Broadcast, Output, class, send};
 use crate::count::add;
@@ -65,6 +65,9 @@ const REPAIR_TIME: Duration = Duration::from_secs(2);
 const PATIENCE_IF_GONE: Duration = Duration::from_millis(500);
 const PATIENCE_IF_SOUGHT: Duration = Duration::from_secs(5);
 const PATIENCE_IF_OFFERED: Duration = Duration::from_secs(30);
+
+/// How often we check whether the author of a missing message is still worth waiting for.
+const AUTHOR_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 fn round_trip(neighbors: &Neighbors, link: LinkId) -> Duration {
     // A single neighbour could answer probes late on purpose.
@@ -479,7 +482,22 @@ impl Broadcast {
         // Under overload, an answer may long be waiting to be read, unless nobody could give one.
         let is_slow = patience > PATIENCE_IF_GONE && self.traffic.is_overloaded(clocks.mono);
         let backlog = PATIENCE_IF_OFFERED * u32::from(is_slow);
-        Some(since.max(self.relinks_until) + neighbors.median_round_trip() * 4 + patience + backlog)
+        let start = since.max(self.relinks_until) + neighbors.median_round_trip() * 4;
+        let end = start + patience + backlog;
+        if (end..start + PATIENCE_IF_OFFERED).contains(&clocks.mono) && self.awaits_author(log) {
+            return Some(clocks.mono + AUTHOR_CHECK_INTERVAL);
+        }
+        Some(end)
+    }
+
+    /// Whether no neighbour has had the messages that we lack, and their author may still send
+    /// them, because it is listed or only frozen.
+    fn awaits_author(&self, log: &Log) -> bool {
+        log.remotes.values().all(|remote| remote.have <= log.have)
+            && log.entries.back().is_some_and(|Entry { message, .. }| {
+                let current = LogId::new(message.origin, message.epoch, true);
+                self.logs.present.contains_key(&current) || self.frozen.contains(&message.origin)
+            })
     }
 
     /// The number of a message that we lack and have not reported, if we believe that it exists.

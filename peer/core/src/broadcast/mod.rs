@@ -158,6 +158,8 @@ pub struct Broadcast {
     pub(crate) outage_ms: u64,
     /// A member has recently vanished without a goodbye, and may return for our broadcasts.
     pub(crate) expects_return: bool,
+    /// The authors that have vanished without a crash while we lacked some of their messages.
+    frozen: Vec<PeerId>,
     /// The room is known to have no other member.
     pub(crate) is_alone: bool,
     /// We have said goodbye, and these links have not confirmed that yet.
@@ -196,6 +198,7 @@ impl Broadcast {
             repairs_until: Mono::ZERO,
             outage_ms: 0,
             expects_return: false,
+            frozen: Vec::new(),
             is_alone: false,
             is_leaving: false,
             unanswered: Vec::new(),
@@ -241,7 +244,7 @@ impl Broadcast {
                 self.advance_tree(now, neighbors, false);
             }
             Input::LinkGone(link) => self.forget_link(clocks, neighbors, link),
-            Input::Woke => self.inbox.merge(now, now + WAKING_TIME, None),
+            Input::Woke => self.on_wake(now),
             Input::Leave => self.tell_due(clocks, now + Duration::from_secs(60)),
             Input::Timeout => self.on_timeout(clocks, neighbors),
         }
@@ -266,6 +269,15 @@ impl Broadcast {
         self.tell_due(clocks, now);
         let is_current = |message: &Signed| self.logs.is_current(message);
         (self.large).on_timeout(now, neighbors, &is_current, self.is_alone, &mut self.out);
+    }
+
+    /// Starts every wait for a message again, because nothing could arrive while we were paused.
+    fn on_wake(&mut self, now: Mono) {
+        self.inbox.merge(now, now + WAKING_TIME, None);
+        self.large.on_wake(now);
+        for log in self.logs.by_id.values_mut() {
+            log.stuck_since = log.stuck_since.and(Some(now));
+        }
     }
 
     /// Skips the large messages that were lost, and brings the logs and the inbox within their
@@ -526,6 +538,14 @@ impl Broadcast {
     /// Notes that a member has vanished, so that its messages should not wait long for the
     /// pieces of an earlier one. Without an `author`, that holds for the messages of all members.
     pub(crate) fn on_author_gone(&mut self, now: Mono, author: Option<PeerId>, has_crashed: bool) {
+        let stuck = (self.logs.by_id.values()).filter(|log| log.stuck_since.is_some());
+        let may_return = |other: &PeerId| match Some(*other) == author {
+            true => !has_crashed,
+            false => self.frozen.contains(other),
+        };
+        self.frozen = stuck
+            .filter_map(|log| log.author.filter(may_return))
+            .collect();
         let is_kept_for_others = |message: &Signed| {
             (message
                 .log
@@ -541,6 +561,7 @@ impl Broadcast {
     }
 
     pub(crate) fn expect_no_author_back(&mut self) {
+        self.frozen.clear();
         self.large.expect_no_author_back();
     }
 

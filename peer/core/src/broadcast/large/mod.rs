@@ -356,6 +356,13 @@ impl LargeMessages {
         }
     }
 
+    /// Notes that we have paused, which is no stall of any download.
+    pub(super) fn on_wake(&mut self, now: Mono) {
+        for held in self.held.incomplete.values_mut() {
+            held.stalled_since = now;
+        }
+    }
+
     /// Treats all vanished authors as crashed.
     pub(super) fn expect_no_author_back(&mut self) {
         for held in self.held.incomplete.values_mut() {

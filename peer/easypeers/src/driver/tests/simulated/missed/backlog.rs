@@ -170,3 +170,32 @@ fn a_reader_goes_on_when_the_last_holder_of_missed_photos_is_killed() {
         });
     }
 }
+
+/// Sends two photos, and a line on another channel that overtakes the second one's manifest.
+async fn overtake_a_photo(author: &Person, reader: &Person) {
+    author.say(&photo(2)).await;
+    sleep(ms(300)).await;
+    author.say(&photo(2)).await;
+    author.send("other", "line").await;
+    until("the line", || !reader.read("other").is_empty()).await;
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_photo_that_was_overtaken_arrives_although_its_reader_or_its_author_freezes() {
+    for (sleeper, time_s) in [(0, 8), (0, 25), (1, 8), (1, 45)] {
+        on_both_transports(None, async |room| {
+            room.bits_per_second.store(10_000_000, Relaxed);
+            let people: [Person; 3] = room.fill().await;
+            overtake_a_photo(&people[0], &people[1]).await;
+            people[sleeper].sleep();
+            sleep(seconds(time_s)).await;
+            people[sleeper].come_back();
+            sleep(seconds(30)).await;
+            for reader in &people[1..] {
+                let got = (reader.read("chat").len(), reader.has_lagged());
+                assert_eq!(got, (2, false), "{sleeper} sleeps for {time_s} s");
+            }
+        });
+    }
+}
