@@ -203,7 +203,7 @@ impl Mesh {
                     index,
                     data,
                 };
-                self.broadcast_input(now, broadcast::Input::Chunk(chunk));
+                self.broadcast_input(now, broadcast::Input::Chunk(link, chunk));
             }
             Input::Publish { message, chunks } => {
                 if message.kind == Kind::Beacon {

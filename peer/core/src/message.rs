@@ -113,6 +113,20 @@ impl Signed {
         self.log.is_some_and(|log| !log.is_latest())
     }
 
+    /// Whether two values with `latest` of one log have the same key.
+    pub(crate) fn has_key_of(&self, other: &Self) -> bool {
+        let key = |message: &Self| (message.lane, message.place.map(|place| place.order));
+        key(self) == key(other)
+    }
+
+    /// Whether this is a newer value with `latest` of the other one's author and key.
+    pub(crate) fn replaces(&self, other: &Self) -> bool {
+        self.log.is_some_and(LogId::is_latest)
+            && self.log == other.log
+            && self.sequence > other.sequence
+            && self.has_key_of(other)
+    }
+
     pub(crate) fn is_manifest(&self) -> bool {
         self.kind == Kind::Manifest
     }

@@ -6,13 +6,14 @@
 use std::time::Duration;
 
 use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::wire::frame::ChunkRequest;
 
 use super::inbox::Delivery;
 use super::log::Entry;
 use super::{Arrival, Broadcast, Output};
-use crate::message::{LinkId, Signed};
+use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::Neighbors;
-use crate::time::{Now, ms};
+use crate::time::{Mono, Now, ms};
 
 /// A key is *moving* if it has had a new value within this time.
 const MOVING_FOR: Duration = Duration::from_secs(2);
@@ -37,10 +38,10 @@ impl Broadcast {
     fn show_entry(&mut self, clocks: Now, neighbors: &Neighbors, id: LogId, entry: Entry) {
         let Entry { message, way, .. } = entry;
         if !message.is_manifest() {
-            self.deliver_latest(id, Delivery::new(&message, way));
+            self.deliver_latest(clocks.mono, id, Delivery::new(&message, way));
         } else if self.large.has(&message.id) {
             if let Some(whole) = self.large.whole(&message.id) {
-                self.deliver_latest(id, whole);
+                self.deliver_latest(clocks.mono, id, whole);
             }
         } else if let Some(link) = self.holder_of(id, &message) {
             self.download(clocks, neighbors, &Arrival { link, way, message });
@@ -66,11 +67,28 @@ impl Broadcast {
     }
 
     /// Lets a value replace the older ones of its key, and delivers it if its author is present.
-    pub(super) fn deliver_latest(&mut self, id: LogId, delivery: Delivery) {
+    pub(super) fn deliver_latest(&mut self, now: Mono, id: LogId, delivery: Delivery) {
+        self.skip_replaced(now, &delivery.message, true);
         let is_wanted = self.logs.is_wanted(id);
         if (self.logs.get_mut(id)).is_some_and(|log| log.show_latest(&delivery.message, is_wanted))
         {
             self.out.push(Output::Deliver(delivery));
+        }
+    }
+
+    /// Stops fetching the large values that this one replaces, and tells the neighbours that they
+    /// need not keep those for us. `is_whole` says whether we have all of the new value.
+    pub(super) fn skip_replaced(&mut self, now: Mono, newer: &Signed, is_whole: bool) {
+        for message in self
+            .large
+            .skip_replaced(now, newer, is_whole, &mut self.out)
+        {
+            let indices = Vec::new();
+            self.out.push(Output::Send {
+                links: self.outlets.keys().copied().collect(),
+                frame: ChunkRequest { message, indices }.into(),
+                class: Class::Control,
+            });
         }
     }
 

@@ -13,7 +13,7 @@ use super::log::{Entry, Remote, weight};
 use super::strangers::Context;
 use super::{Arrival, Broadcast, Headline, Output, Refusal, our_time, send};
 use crate::count::add;
-use crate::message::{HOP_LIMIT, Signed};
+use crate::message::{HOP_LIMIT, LinkId, Signed};
 use crate::neighbors::{CLOCK_TOLERANCE_MS, Link, Neighbors, Penalty};
 use crate::time::{Mono, Now, ms};
 
@@ -255,12 +255,13 @@ impl Broadcast {
         if !id.is_latest() {
             self.inbox.add(id, delivery);
         } else if is_whole {
-            self.deliver_latest(id, delivery);
+            self.deliver_latest(clocks.mono, id, delivery);
         }
     }
 
     /// Fetches the pieces of a large message, and offers them to the other neighbours.
     pub(super) fn download(&mut self, clocks: Now, neighbors: &Neighbors, arrival: &Arrival) {
+        self.skip_replaced(clocks.mono, &arrival.message, false);
         self.large.start(clocks.mono, arrival, &mut self.out);
         let others = neighbors.others(Some(arrival.link));
         (self.large).add_readers(clocks.mono, &arrival.message, neighbors, others);
@@ -279,10 +280,16 @@ impl Broadcast {
     }
 
     /// Handles a received piece. If that completes a message, the message takes its turn.
-    pub(super) fn on_chunk(&mut self, clocks: Now, neighbors: &Neighbors, chunk: Chunk) {
+    pub(super) fn on_chunk(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        link: LinkId,
+        chunk: Chunk,
+    ) {
         let taken = self
             .large
-            .on_chunk(clocks.mono, neighbors, chunk, &mut self.out);
+            .on_chunk(clocks.mono, neighbors, link, chunk, &mut self.out);
         add(&mut self.counters.forwarded, taken.forwarded);
         add(&mut self.counters.duplicates, u64::from(taken.duplicate));
         add(&mut self.counters.rejected, u64::from(taken.rejected));
@@ -293,7 +300,7 @@ impl Broadcast {
             return;
         };
         if id.is_latest() {
-            self.deliver_latest(id, whole);
+            self.deliver_latest(clocks.mono, id, whole);
         } else if self.inbox.take(id, &whole.message).is_some() {
             self.inbox.add(id, whole);
             self.release(clocks.mono, id);

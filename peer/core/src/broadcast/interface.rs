@@ -99,7 +99,7 @@ pub enum Input {
     /// A broadcast has arrived and was [refused](super::Broadcast::refusal).
     Refused(Headline, Refusal),
     /// A piece of a large broadcast has arrived, and matches the hash in its manifest.
-    Chunk(Chunk),
+    Chunk(LinkId, Chunk),
     /// We broadcast a message, with its pieces if it is a manifest.
     Publish {
         /// The message.

@@ -46,11 +46,6 @@ impl Entry {
         self.message.sequence
     }
 
-    fn has_key_of(&self, other: &Signed) -> bool {
-        let key = |message: &Signed| (message.lane, message.place.map(|place| place.order));
-        key(&self.message) == key(other)
-    }
-
     /// When the previous message of the log was sent, by our clock.
     pub(super) fn previous_born_ms(&self) -> u64 {
         let gap_ms = self.message.place.map_or(0, |place| place.gap_ms);
@@ -272,7 +267,7 @@ impl Log {
     /// Whether the log has a later message with the key of this latest one.
     pub(super) fn is_replaced(&self, message: &Signed) -> bool {
         let mut later = self.entries.range(self.index_after(message.sequence)..);
-        later.any(|entry| entry.has_key_of(message))
+        later.any(|entry| entry.message.has_key_of(message))
     }
 
     /// Removes the older messages with the key of this latest one. Returns whether the application
@@ -281,14 +276,16 @@ impl Log {
         let Some(at) = self.index_of(message.sequence) else {
             return false;
         };
-        if (self.entries.range(at..)).any(|entry| entry.is_shown && entry.has_key_of(message)) {
+        if (self.entries.range(at..))
+            .any(|entry| entry.is_shown && entry.message.has_key_of(message))
+        {
             return false;
         }
         // A message behind a gap stays, or it would become a gap itself.
         let last_replaced = self.have.min(message.sequence.saturating_sub(1));
         self.entries.retain_mut(|entry| {
             entry.is_shown |= is_wanted && entry.number() == message.sequence;
-            let is_replaced = entry.number() <= last_replaced && entry.has_key_of(message);
+            let is_replaced = entry.number() <= last_replaced && entry.message.has_key_of(message);
             if is_replaced {
                 self.bytes = self.bytes.saturating_sub(weight(&entry.message));
             }

@@ -216,7 +216,7 @@ impl Broadcast {
             Input::Refused(headline, refusal) => {
                 self.on_refused(clocks, neighbors, &headline, refusal)
             }
-            Input::Chunk(chunk) => self.on_chunk(clocks, neighbors, chunk),
+            Input::Chunk(link, chunk) => self.on_chunk(clocks, neighbors, link, chunk),
             Input::Publish { message, chunks } => self.publish(clocks, neighbors, message, chunks),
             Input::PassOn(Arrival { link, way, message }) => {
                 self.push(now, neighbors, &message, way, Some(link), false);
@@ -226,7 +226,7 @@ impl Broadcast {
             Input::ChunkRequest(link, request) => {
                 self.on_chunk_request(clocks, neighbors, link, &request)
             }
-            Input::NoChunks(link, id) => self.large.on_refusal(now, link, &id),
+            Input::NoChunks(link, id) => self.large.on_refusal(now, neighbors, link, &id),
             Input::Tree(link, place) => {
                 let has_lost = self.tree.on_place(clocks, neighbors, link, place);
                 self.advance_tree(now, neighbors, has_lost);
@@ -537,7 +537,7 @@ impl Broadcast {
 
     /// Notes that a member has vanished, so that its messages should not wait long for the
     /// pieces of an earlier one. Without an `author`, that holds for the messages of all members.
-    pub(crate) fn on_author_gone(&mut self, now: Mono, author: Option<PeerId>, has_crashed: bool) {
+    pub(crate) fn on_author_gone(&mut self, author: Option<PeerId>, has_crashed: bool) {
         let stuck = (self.logs.by_id.values()).filter(|log| log.stuck_since.is_some());
         let may_return = |other: &PeerId| match Some(*other) == author {
             true => !has_crashed,
@@ -554,9 +554,9 @@ impl Broadcast {
         };
         let is_blocker =
             |message: &Signed| self.inbox.blockers().any(|other| other.id == message.id);
-        self.large.on_author_gone(now, has_crashed, &|message| {
+        self.large.on_author_gone(has_crashed, &|message| {
             author.is_none_or(|author| message.origin == author)
-                && (is_blocker(message) || is_kept_for_others(message))
+                && (is_blocker(message) || is_kept_for_others(message) || !message.is_ordered())
         });
     }
 

@@ -152,8 +152,9 @@ impl Mesh {
     }
 
     /// Notes that a member has left the room, so that it will send no more pieces.
-    pub(crate) fn on_author_gone(&mut self, now: Mono, author: Option<PeerId>, has_crashed: bool) {
-        self.broadcast.on_author_gone(now, author, has_crashed);
+    pub(crate) fn on_author_gone(&mut self, author: Option<PeerId>, has_crashed: bool) {
+        self.broadcast.on_author_gone(author, has_crashed);
+        self.due = self.deadline();
     }
 
     /// Notes that the application's list has another run of this member, with the `new` epoch, or
@@ -190,6 +191,8 @@ impl Mesh {
         [false, true]
             .into_iter()
             .zip(run.log_ends)
+            // Only a goodbye makes a `leave` wait for current values.
+            .filter(|(is_latest, end)| !is_latest || *end > 0)
             .any(|(is_latest, end)| {
                 let id = LogId::new(member, run.epoch, is_latest);
                 self.broadcast

@@ -63,10 +63,14 @@ impl Peer {
     pub(super) fn unlist(&mut self, member: PeerId) {
         // Without a tracker, it may be this peer that is cut off.
         if self.room.election.count.others.is_some() && self.members.is_lost(member) {
-            let has_crashed = self.members.why_gone(member) == LeaveReason::Crashed;
+            // A member that has lost its pass can no more finish an upload than a crashed one.
+            let has_crashed = matches!(
+                self.members.why_gone(member),
+                LeaveReason::Crashed | LeaveReason::PassVoid
+            );
             // The last other member takes along what it held of earlier authors.
             let author = (self.members.digest().count > 1).then_some(member);
-            self.mesh.on_author_gone(self.now.mono, author, has_crashed);
+            self.mesh.on_author_gone(author, has_crashed);
         }
         let run = self.presence.runs.get(&member).and_then(|&epoch| {
             // A goodbye that was said during our absence does not reach us.

@@ -56,7 +56,7 @@ fn reduce_backlogs(backlogs: &mut Backlogs, held: &LargeMessage) {
 
 impl LargeMessages {
     /// The stated bytes of an author's incomplete messages.
-    fn incomplete_bytes(&self, author: PeerId) -> usize {
+    pub(super) fn incomplete_bytes(&self, author: PeerId) -> usize {
         let theirs = self
             .held
             .incomplete

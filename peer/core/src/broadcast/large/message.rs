@@ -32,9 +32,6 @@ pub(super) const COMPLETE_MESSAGE_TTL: Duration = KEPT_FOR;
 /// If a source sends no piece for this long, we switch to the next source.
 pub(super) const PIECE_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// The longer timeout that applies while the source is sending pieces of other messages.
-pub(super) const BUSY_SOURCE_TIMEOUT: Duration = Duration::from_secs(15);
-
 /// How often we check whether a source is slow enough to be replaced.
 const SPEED_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -83,7 +80,11 @@ pub(super) struct LargeMessage {
     pub(super) timeouts: u8,
     /// The first source has said that it lacks the message.
     pub(super) is_refused: bool,
-    /// If the author has vanished, how long the download may stall.
+    /// We have asked all neighbours for a piece, and the first to send one becomes the source.
+    pub(super) is_searching: bool,
+    /// If we have searched during this stall of an orphan (see `stalls`), when answers were due.
+    pub(super) searched_at: Option<Mono>,
+    /// If the message is an orphan, how long we wait after that.
     pub(super) orphan_patience: Option<Duration>,
     /// When the source's speed was last checked, and how many pieces we had then.
     last_speed_check: (Mono, usize),
@@ -118,6 +119,8 @@ impl LargeMessage {
             due: now + PIECE_TIMEOUT,
             timeouts: 0,
             is_refused: false,
+            is_searching: false,
+            searched_at: None,
             orphan_patience: None,
             last_speed_check: (now, 0),
             previous_source_pieces: 0,
@@ -175,6 +178,11 @@ impl LargeMessage {
         self.received == self.pieces.len()
     }
 
+    /// Whether the download has begun, and has not stalled.
+    pub(super) const fn is_under_way(&self) -> bool {
+        (self.received > 0 || self.in_flight > 0) && self.timeouts == 0 && !self.is_refused
+    }
+
     /// The active readers that have not reported completion (see [`READER_IDLE_TIMEOUT`]).
     pub(super) fn active_readers(
         &self,
@@ -203,7 +211,7 @@ impl LargeMessage {
         if self.is_complete() {
             self.last_progress + COMPLETE_MESSAGE_TTL
         } else {
-            self.due.min(self.abandoned_at().unwrap_or(Mono::MAX))
+            self.due.min(self.orphan_deadline().unwrap_or(Mono::MAX))
         }
     }
 
@@ -239,11 +247,16 @@ impl LargeMessage {
             author.filter(|_| !std::mem::replace(&mut self.was_author_asked, true))
         };
         if let Some(next) = next {
-            self.sources.retain(|link| *link != next);
-            self.sources.push_front(next);
-            self.cancel_requests();
+            self.prefer_source(next);
             self.previous_source_pieces = came;
         }
+    }
+
+    /// Fetches the missing pieces along this link from now on.
+    pub(super) fn prefer_source(&mut self, link: LinkId) {
+        self.sources.retain(|other| *other != link);
+        self.sources.push_front(link);
+        self.cancel_requests();
     }
 
     /// Marks the pieces in flight as missing, so that they are requested again.
@@ -272,13 +285,6 @@ impl LargeMessage {
         let indices: Vec<u32> = indices.collect();
         self.in_flight = self.in_flight.saturating_add(indices.len());
         indices
-    }
-
-    /// When we give the message up, if its author has vanished and no neighbour has all of it.
-    pub(super) fn abandoned_at(&self) -> Option<Mono> {
-        let is_elsewhere = || self.readers.values().any(|reader| reader.is_done);
-        let patience = self.orphan_patience.filter(|_| !is_elsewhere())?;
-        Some(self.stalled_since + patience)
     }
 
     /// Assembles the complete message for the application.
@@ -318,11 +324,12 @@ impl LargeMessage {
         self.precedes(other) || (!other.precedes(self) && self.in_flight < other.in_flight)
     }
 
-    /// Whether the application gets the other message only after this one.
+    /// Whether the application gets this message only before the other one.
     pub(super) fn precedes(&self, other: &Self) -> bool {
         let (this, that) = (&self.message, &other.message);
-        this.is_ordered()
-            && (this.log, this.lane) == (that.log, that.lane)
-            && this.sequence < that.sequence
+        that.replaces(this)
+            || (this.is_ordered()
+                && (this.log, this.lane) == (that.log, that.lane)
+                && this.sequence < that.sequence)
     }
 }

@@ -29,7 +29,7 @@
 //!   | <-- empty request - | <-- empty request --> |   An empty request says "I have everything".
 //! ```
 //!
-//! If B stopped sending, C would turn to its next source after [`PIECE_TIMEOUT`].
+//! If B stopped sending, C would turn to its next source after [`PIECE_TIMEOUT`] (`stalls`).
 //!
 //! # Invariants
 //!
@@ -46,11 +46,11 @@ mod message;
 mod path;
 mod queue;
 mod reader;
+mod stalls;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
 use easypeers_proto::wire::frame::{Chunk, ChunkRequest, MAX_INDICES, NoChunks, Way};
@@ -59,24 +59,17 @@ use easypeers_proto::{MessageId, PeerId};
 use super::{Arrival, Delivery, Output, send};
 use crate::map::Map;
 use crate::message::{Class, LinkId, Signed};
-use crate::neighbors::{Link, Neighbors};
+use crate::neighbors::Neighbors;
 use crate::time::Mono;
 use held::Held;
 use memory::MAX_BYTES_PER_AUTHOR;
 use message::{
-    BUSY_SOURCE_TIMEOUT, COMPLETE_MESSAGE_TTL, LargeMessage, MIN_CHARGED_BYTES, PIECE_TIMEOUT,
-    Piece, READER_IDLE_TIMEOUT,
+    COMPLETE_MESSAGE_TTL, LargeMessage, MIN_CHARGED_BYTES, PIECE_TIMEOUT, Piece,
+    READER_IDLE_TIMEOUT,
 };
 use path::{Path, Window};
 use queue::Queue;
 use reader::Reader;
-
-/// A message is given up after this many timeouts in a row.
-const MAX_TIMEOUTS: u8 = 15;
-
-/// How long after a source has said that it lacks a message we turn to the next one. That counts as
-/// a timeout.
-const REFUSAL_DELAY: Duration = Duration::from_millis(300);
 
 /// Returns the flow control state of a link, and creates it if necessary.
 fn path(paths: &mut Map<LinkId, Path>, now: Mono, link: LinkId) -> Option<&mut Path> {
@@ -234,6 +227,46 @@ impl LargeMessages {
         }
     }
 
+    /// Ends the downloads of the values with `latest` that `newer` replaces, and returns their ids.
+    ///
+    /// Until we have all of `newer`, those that are under way go on. Otherwise a slow member would
+    /// never finish any value of an author that keeps sending.
+    pub(super) fn skip_replaced(
+        &mut self,
+        now: Mono,
+        newer: &Signed,
+        is_whole: bool,
+        out: &mut Vec<Output>,
+    ) -> Vec<MessageId> {
+        let begun = self.held.incomplete.values().map(|held| &**held);
+        let (mut skipped, mut links) = (Vec::new(), Vec::new());
+        for old in begun.chain(&self.queue.waiting) {
+            if newer.replaces(&old.message) && (is_whole || !old.is_under_way()) {
+                skipped.push(old.message.id);
+                links.extend(old.sources.front().filter(|_| old.in_flight > 0));
+            }
+        }
+        (self.queue.waiting).retain(|held| !skipped.contains(&held.message.id));
+        for id in &skipped {
+            self.abandon(id, out);
+        }
+        if self.incomplete_bytes(newer.origin) > 0 {
+            for link in links {
+                self.request_pieces(now, link, newer.origin, out);
+            }
+        }
+        skipped
+    }
+
+    /// Drops a message. If it is incomplete, the readers that wait for its pieces are told, and its
+    /// manifest is returned.
+    fn abandon(&mut self, id: &MessageId, out: &mut Vec<Output>) -> Option<Arc<Signed>> {
+        let held = self.drop(id).filter(|held| !held.is_complete())?;
+        let waiting = (held.readers.iter()).filter(|(_, reader)| !reader.waiting.is_empty());
+        out.extend(waiting.map(|(link, _)| send(*link, NoChunks { message: *id })));
+        Some(held.message)
+    }
+
     /// Queues a message, or gives it up if the queue is full.
     fn enqueue(&mut self, mut held: LargeMessage) {
         if self.queue.has_room(held.sources.front()) {
@@ -323,60 +356,6 @@ impl LargeMessages {
         }
     }
 
-    /// Turns to the next source soon, because the neighbour on this link lacks the message.
-    pub(super) fn on_refusal(&mut self, now: Mono, link: LinkId, id: &MessageId) {
-        if let Some(held) = self.held.incomplete.get_mut(id)
-            && held.sources.front() == Some(&link)
-        {
-            held.is_refused = true;
-            // A neighbour that lacks a missed message is unlikely to get it soon.
-            let is_only_source = held.way.is_fetched && held.sources.len() == 1;
-            held.timeouts = held.timeouts.saturating_add(is_only_source.into());
-            held.due = held.due.min(now + REFUSAL_DELAY);
-        }
-    }
-
-    /// Notes that the author of the selected messages has vanished. Each is given up when its
-    /// download stalls, unless a neighbour has all of its pieces. That takes seconds if the author
-    /// `has_crashed`. Otherwise it may only be frozen, and gets a minute to return.
-    pub(super) fn on_author_gone(
-        &mut self,
-        now: Mono,
-        has_crashed: bool,
-        is_meant: &dyn Fn(&Signed) -> bool,
-    ) {
-        let timeouts = if has_crashed { 1 } else { MAX_TIMEOUTS.into() };
-        for held in (self.held.incomplete.values_mut()).filter(|held| is_meant(&held.message)) {
-            held.orphan_patience = Some(PIECE_TIMEOUT * timeouts);
-            // We were away when the neighbours reported having a missed message, so they get time
-            // to take over from the author.
-            if held.way.is_fetched {
-                held.stalled_since = now;
-            }
-        }
-    }
-
-    /// Notes that we have paused, which is no stall of any download.
-    pub(super) fn on_wake(&mut self, now: Mono) {
-        for held in self.held.incomplete.values_mut() {
-            held.stalled_since = now;
-        }
-    }
-
-    /// Treats all vanished authors as crashed.
-    pub(super) fn expect_no_author_back(&mut self) {
-        for held in self.held.incomplete.values_mut() {
-            held.orphan_patience = held.orphan_patience.and(Some(PIECE_TIMEOUT));
-        }
-    }
-
-    pub(super) fn on_author_back(&mut self, author: PeerId) {
-        for held in self.held.incomplete.values_mut() {
-            held.orphan_patience
-                .take_if(|_| held.message.origin == author);
-        }
-    }
-
     /// The manifests of the messages that we are fetching, or are about to.
     pub(super) fn downloads(&self) -> impl Iterator<Item = &Signed> {
         let begun = self.held.incomplete.values().map(|held| &*held.message);
@@ -429,6 +408,7 @@ impl LargeMessages {
         &mut self,
         now: Mono,
         neighbors: &Neighbors,
+        from: LinkId,
         chunk: Chunk,
         out: &mut Vec<Output>,
     ) -> PieceOutcome {
@@ -465,7 +445,10 @@ impl LargeMessages {
                 window.on_piece(now, at);
             }
         }
-        held.timeouts = 0;
+        if std::mem::take(&mut held.is_searching) && link != Some(from) && neighbors.is_up(from) {
+            held.prefer_source(from);
+        }
+        (held.timeouts, held.is_refused) = (0, false);
         held.received = held.received.saturating_add(1);
         held.last_progress = now;
         held.due = now + PIECE_TIMEOUT;
@@ -497,7 +480,7 @@ impl LargeMessages {
         }
         for held in self.held.incomplete.values_mut() {
             if held.message.origin == author {
-                held.stalled_since = now;
+                held.note_progress_of_author(now);
             }
         }
         if let Some(source) = source {
@@ -653,79 +636,6 @@ impl LargeMessages {
                 indices: held.request_pieces(now, batch),
             };
             out.push(send(link, frame));
-        }
-    }
-
-    /// Switches stalled downloads to their next sources, and drops expired and failed messages.
-    /// A complete message does not expire while it `is_current`.
-    pub(super) fn on_timeout(
-        &mut self,
-        now: Mono,
-        neighbors: &Neighbors,
-        is_current: &dyn Fn(&Signed) -> bool,
-        is_alone: bool,
-        out: &mut Vec<Output>,
-    ) {
-        // No piece can cross a paused link, so its transfers must not time out.
-        let is_paused = |link| neighbors.get(link).is_some_and(Link::is_paused);
-        for (_, path) in self.paths.iter_mut().filter(|(link, _)| is_paused(**link)) {
-            path.heard = now;
-            path.served = now;
-        }
-        let is_wanted =
-            |held: &LargeMessage| held.is_wanted(now, &self.paths) || is_current(&held.message);
-        // `old` lists the messages to drop, and `idle` the links and authors for which to request
-        // pieces again.
-        let (mut old, mut idle) = (self.held.expired(now, is_wanted), Vec::new());
-        for (id, held) in self.held.incomplete.iter_mut() {
-            if now < held.deadline() {
-                continue;
-            }
-            if held.timeouts >= MAX_TIMEOUTS || held.abandoned_at().is_some_and(|at| at <= now) {
-                old.push(*id);
-                continue;
-            }
-            held.due = now + PIECE_TIMEOUT;
-            let source = held.sources.front().copied();
-            if source.is_some_and(is_paused) {
-                held.last_progress = now;
-            }
-            let path = source.and_then(|source| self.paths.get(&source));
-            // A source that is sending pieces of other messages is only busy, and gets more time.
-            let is_moving = path.is_some_and(|path| now < path.heard + PIECE_TIMEOUT);
-            let has_timed_out = std::mem::take(&mut held.is_refused)
-                || (held.in_flight > 0
-                    && (!is_moving || now >= held.last_progress + BUSY_SOURCE_TIMEOUT));
-            if has_timed_out || source.is_none() {
-                held.cancel_requests();
-                // While we are cut off, nobody has failed to send the message.
-                let is_cut_off = !neighbors.has_mesh_link() && !is_alone;
-                held.timeouts = held.timeouts.saturating_add((!is_cut_off).into());
-                // Any neighbour may have the message by now, even if it never sent us the manifest.
-                for (link, _) in neighbors.mesh_links() {
-                    if !held.sources.contains(&link) {
-                        held.sources.push_back(link);
-                    }
-                }
-                if has_timed_out && !held.sources.is_empty() {
-                    held.sources.rotate_left(1);
-                }
-            }
-            let author = held.message.origin;
-            idle.extend(held.sources.front().map(|link| (*link, author)));
-        }
-        for id in old {
-            if let Some(held) = self.drop(&id).filter(|held| !held.is_complete()) {
-                let waiting =
-                    (held.readers.iter()).filter(|(_, reader)| !reader.waiting.is_empty());
-                out.extend(waiting.map(|(link, _)| send(*link, NoChunks { message: id })));
-                self.give_up(&held.message);
-            }
-        }
-        self.queue.last_check = now;
-        self.start_queued(now, out);
-        for (link, author) in idle {
-            self.request_pieces(now, link, author, out);
         }
     }
 }

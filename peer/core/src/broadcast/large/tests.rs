@@ -121,11 +121,11 @@ fn pieces_are_asked_for_in_a_window_and_passed_on_to_those_that_wait() {
     assert_eq!(waits, RequestOutcome::default());
     let mut forwarded = 0;
     for index in 0..40 {
-        let taken = all.on_chunk(Mono::ZERO, &nobody, chunk(&message, index), &mut out);
+        let taken = all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&message, index), &mut out);
         forwarded += taken.forwarded;
         let size = taken.whole.map(|whole| whole.data.unwrap().len());
         assert_eq!(size, (index == 39).then_some(40 * CHUNK));
-        let again = all.on_chunk(Mono::ZERO, &nobody, chunk(&message, index), &mut out);
+        let again = all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&message, index), &mut out);
         assert!(again.duplicate);
         all.check();
     }
@@ -142,7 +142,7 @@ fn a_small_message_does_not_wait_for_a_large_one() {
     all.offer(Mono::ZERO, FIRST, &short, &mut out);
     out.clear();
     for index in 0..4 {
-        all.on_chunk(Mono::ZERO, &nobody, chunk(&long, index), &mut out);
+        all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&long, index), &mut out);
     }
     let next = requests(&mut out).swap_remove(0);
     assert_eq!(next, (FIRST, request(&short, vec![0, 1])));
@@ -154,7 +154,7 @@ fn a_piece_goes_to_one_neighbour_twice_at_most() {
     let (message, _) = large(1, 2);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     all.offer(Mono::ZERO, FIRST, &message, &mut out);
-    all.on_chunk(Mono::ZERO, &nobody, chunk(&message, 0), &mut out);
+    all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&message, 0), &mut out);
     out.clear();
     let mut request_pieces = |link, indices| {
         all.on_request(Mono::ZERO, link, &request(&message, indices), &mut out);
@@ -169,7 +169,7 @@ fn a_piece_goes_to_one_neighbour_twice_at_most() {
         1
     );
     assert_eq!(request_pieces(OTHER, vec![0, 1]), 1);
-    let taken = all.on_chunk(Mono::ZERO, &nobody, chunk(&message, 1), &mut out);
+    let taken = all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&message, 1), &mut out);
     assert_eq!(taken.forwarded, 2, "one copy for each that waits");
 }
 
@@ -270,7 +270,13 @@ fn patience_is_measured_in_progress() {
     for (message, index) in [(0, 0), (0, 1), (0, 2), (0, 3), (1, 0)] {
         now += Duration::from_secs(3);
         all.on_timeout(now, &neighbors, &|_| false, false, &mut out);
-        all.on_chunk(now, &neighbors, chunk(&messages[message], index), &mut out);
+        all.on_chunk(
+            now,
+            &neighbors,
+            FIRST,
+            chunk(&messages[message], index),
+            &mut out,
+        );
     }
     let asked_there = asked(&mut out)
         .into_iter()
@@ -285,7 +291,7 @@ fn patience_is_measured_in_progress() {
 fn a_download_waits_for_a_link_after_its_only_source_has_refused_and_gone() {
     let (message, mut all, mut out) = (large(1, 8).0, LargeMessages::default(), Vec::new());
     all.offer(Mono::ZERO, LinkId(1), &message, &mut out);
-    all.on_refusal(Mono::ZERO, LinkId(1), &message.id);
+    all.on_refusal(Mono::ZERO, &neighbors(6), LinkId(1), &message.id);
     all.forget_link(Mono::ZERO, LinkId(1));
     all.on_timeout(PIECE_TIMEOUT, &neighbors(6), &|_| false, false, &mut out);
     assert!(all.has(&message.id));
@@ -306,7 +312,7 @@ fn what_there_is_no_space_for_is_fetched_later() {
     all.start_queued(Mono::ZERO, &mut out);
     assert!(all.is_queued(&mib[16].id));
     for index in 0..64 {
-        all.on_chunk(Mono::ZERO, &nobody, chunk(&mib[0], index), &mut out);
+        all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&mib[0], index), &mut out);
     }
     all.start_queued(Mono::ZERO, &mut out);
     assert_eq!(all.held.get(&mib[16].id).unwrap().sources, [FIRST, OTHER]);
@@ -336,7 +342,7 @@ fn who_names_large_messages_and_sends_none_takes_no_space() {
     let (real, _) = large(200, 64);
     assert_eq!(start(&real), Started::Yes);
     for index in 0..64 {
-        let taken = all.on_chunk(Mono::ZERO, &nobody, chunk(&real, index), &mut out);
+        let taken = all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&real, index), &mut out);
         assert_eq!(taken.whole.is_some(), index == 63);
     }
     all.check();
@@ -389,7 +395,7 @@ fn fill_with_others(
         for (at, message) in others.iter().enumerate() {
             for piece in u32::from(at == 0)..pieces {
                 let chunk = chunk(message, round * pieces + piece);
-                all.on_chunk(now, &nobody, chunk, &mut out);
+                all.on_chunk(now, &nobody, FIRST, chunk, &mut out);
             }
         }
         all.on_timeout(now, &nobody, &|_| false, false, &mut out);
@@ -424,7 +430,7 @@ fn slow_messages_take_no_space_from_those_of_other_authors() {
         let started = all.offer(now, FIRST, &other, &mut out);
         assert_eq!(started, Started::Yes, "{author}");
         for index in 0..(MAX_SIZE / CHUNK) as u32 {
-            let taken = all.on_chunk(now, &nobody, chunk(&other, index), &mut out);
+            let taken = all.on_chunk(now, &nobody, FIRST, chunk(&other, index), &mut out);
             assert_eq!(
                 taken.whole.is_some(),
                 index as usize == MAX_SIZE / CHUNK - 1
@@ -489,7 +495,7 @@ fn an_author_whose_pieces_do_not_come_holds_up_no_other() {
     let first = of(3, 200, 1000);
     all.offer(Mono::ZERO, FIRST, &first, &mut out);
     for index in 0..1000 {
-        all.on_chunk(Mono::ZERO, &nobody, chunk(&first, index), &mut out);
+        all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&first, index), &mut out);
     }
     let slow: Vec<_> = (0..60).map(|at| of(1, at, 16)).collect();
     for message in &slow {
@@ -498,7 +504,7 @@ fn an_author_whose_pieces_do_not_come_holds_up_no_other() {
     let mut now = Mono::ZERO;
     for message in &slow {
         now += Duration::from_secs(1);
-        all.on_chunk(now, &nobody, chunk(message, 0), &mut out);
+        all.on_chunk(now, &nobody, FIRST, chunk(message, 0), &mut out);
     }
     out.clear();
     let other = of(2, 100, 1000);
@@ -510,7 +516,7 @@ fn an_author_whose_pieces_do_not_come_holds_up_no_other() {
             .map(|(_, pieces)| pieces)
             .sum::<usize>();
         assert!(asked_for > index, "{index}");
-        all.on_chunk(now, &nobody, chunk(&other, index as u32), &mut out);
+        all.on_chunk(now, &nobody, FIRST, chunk(&other, index as u32), &mut out);
     }
     assert!(asked_for >= 300 + 2 * 16, "its window grows");
     all.check();
@@ -599,7 +605,7 @@ fn a_slow_source_is_replaced_by_a_neighbour_that_has_all_of_it() {
     let mut now = SECOND;
     for index in 0..64 {
         now += SECOND * 39 / 10;
-        all.on_chunk(now, &nobody, chunk(&message, index), &mut out);
+        all.on_chunk(now, &nobody, FIRST, chunk(&message, index), &mut out);
         all.on_timeout(now, &nobody, &|_| false, false, &mut out);
         if asked(&mut out).iter().any(|(link, _)| *link == OTHER) {
             assert!(now < SECOND * 40, "{now:?}");
@@ -624,7 +630,7 @@ fn a_source_that_is_slower_than_the_one_before_is_replaced_by_that() {
         } else {
             SECOND * 39 / 10
         };
-        all.on_chunk(now, &nobody, chunk(&message, index), &mut out);
+        all.on_chunk(now, &nobody, FIRST, chunk(&message, index), &mut out);
         index += 1;
         if let Some((link, _)) = asked(&mut out).last()
             && *link != source
@@ -645,13 +651,19 @@ fn a_late_piece_of_a_message_whose_sources_are_all_gone_does_no_harm() {
     all.offer(Mono::ZERO, FIRST, &message, &mut out);
     all.on_request(Mono::ZERO, OTHER, &request(&message, Vec::new()), &mut out);
     for (index, now) in [(0, 1), (1, 31)] {
-        all.on_chunk(SECOND * now, &nobody, chunk(&message, index), &mut out);
+        all.on_chunk(
+            SECOND * now,
+            &nobody,
+            FIRST,
+            chunk(&message, index),
+            &mut out,
+        );
     }
     assert_eq!(asked(&mut out).last().map(|(link, _)| *link), Some(OTHER));
     for link in [FIRST, OTHER] {
         all.forget_link(SECOND * 32, link);
     }
-    let taken = all.on_chunk(SECOND * 62, &nobody, chunk(&message, 2), &mut out);
+    let taken = all.on_chunk(SECOND * 62, &nobody, FIRST, chunk(&message, 2), &mut out);
     assert!(!taken.rejected && !taken.duplicate && taken.whole.is_none());
 }
 
@@ -672,7 +684,7 @@ fn a_slow_source_is_replaced_by_the_author() {
         } else {
             SECOND / 10
         };
-        all.on_chunk(now, &neighbors, chunk(&message, index), &mut out);
+        all.on_chunk(now, &neighbors, FIRST, chunk(&message, index), &mut out);
         source = asked(&mut out).last().map_or(source, |(link, _)| *link);
     }
     assert_eq!(source, author);

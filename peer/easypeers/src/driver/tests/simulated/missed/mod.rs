@@ -3,6 +3,7 @@
 
 mod backlog;
 mod current;
+mod photos;
 mod room;
 
 use std::sync::atomic::Ordering::Relaxed;

@@ -1,0 +1,199 @@
+//! Large values are under way while their authors, their holders or their readers fail.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+
+use super::super::{ms, seconds, until};
+use super::photo;
+use super::room::{Person, on_both_transports};
+use crate::ChannelOptions;
+
+#[test]
+#[ignore = "slow"]
+fn missed_photos_come_from_another_member_when_their_author_is_killed_meanwhile() {
+    on_both_transports(None, async |room| {
+        let [anna, _chloe] = room.fill().await;
+        room.bits_per_second.store(10_000_000, Relaxed);
+        let ben = room.join(2).await;
+        sleep(seconds(5)).await;
+        ben.go_away();
+        for _ in 0..12 {
+            anna.say(&photo(1)).await;
+            sleep(seconds(1)).await;
+        }
+        ben.come_back();
+        sleep(seconds(1)).await;
+        anna.go_away();
+        sleep(seconds(40)).await;
+        assert_eq!((ben.read("chat").len(), ben.has_lagged()), (12, false));
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_photo_of_an_author_that_stalls_during_the_upload_arrives_after_its_return() {
+    on_both_transports(None, async |room| {
+        let [anna, ben, chloe] = room.fill().await;
+        anna.say(&photo(12)).await;
+        anna.say("after").await;
+        sleep(ms(100)).await;
+        anna.sleep();
+        sleep(seconds(25)).await;
+        anna.come_back();
+        sleep(seconds(20)).await;
+        for person in [ben, chloe] {
+            assert_eq!((person.read("chat").len(), person.has_lagged()), (2, false));
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_reader_goes_on_when_the_last_holder_of_missed_photos_is_killed() {
+    for (lines, wait) in [(&["after"][..], 15), (&[], 75)] {
+        on_both_transports(None, async |room| {
+            let [anna, chloe] = room.fill().await;
+            room.bits_per_second.store(10_000_000, Relaxed);
+            let ben = room.join(2).await;
+            sleep(seconds(5)).await;
+            ben.go_away();
+            anna.say(&photo(12)).await;
+            for line in lines {
+                anna.say(line).await;
+            }
+            sleep(seconds(14)).await;
+            ben.come_back();
+            sleep(seconds(2)).await;
+            anna.close().await;
+            sleep(seconds(1)).await;
+            chloe.process.kill();
+            sleep(seconds(10)).await;
+            assert!(ben.peer.members().is_empty());
+            sleep(seconds(wait - 10)).await;
+            assert!(ben.has_lagged() && ben.read("chat") == lines);
+        });
+    }
+}
+
+/// Sends two photos, and a line on another channel that overtakes the second one's manifest.
+async fn overtake_a_photo(author: &Person, reader: &Person) {
+    author.say(&photo(2)).await;
+    sleep(ms(300)).await;
+    author.say(&photo(2)).await;
+    author.send("other", "line").await;
+    until("the line", || !reader.read("other").is_empty()).await;
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_photo_that_was_overtaken_arrives_although_its_reader_or_its_author_freezes() {
+    for (sleeper, time_s) in [(0, 8), (0, 25), (1, 8), (1, 45)] {
+        on_both_transports(None, async |room| {
+            room.bits_per_second.store(10_000_000, Relaxed);
+            let people: [Person; 3] = room.fill().await;
+            overtake_a_photo(&people[0], &people[1]).await;
+            people[sleeper].sleep();
+            sleep(seconds(time_s)).await;
+            people[sleeper].come_back();
+            sleep(seconds(30)).await;
+            for reader in &people[1..] {
+                let got = (reader.read("chat").len(), reader.has_lagged());
+                assert_eq!(got, (2, false), "{sleeper} sleeps for {time_s} s");
+            }
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn all_survivors_get_the_same_photos_of_authors_that_flush_and_are_killed() {
+    on_both_transports(None, async |room| {
+        room.bits_per_second.store(20_000_000, Relaxed);
+        let people: [Person; 12] = room.fill().await;
+        let (authors, readers) = people.split_at(6);
+        let send_and_crash = async |author: &Person| {
+            for text in [photo(1), photo(1), "after".to_owned()] {
+                author.say(&text).await;
+            }
+            let peer = author.peer.clone();
+            let flush = author.process.run(async move { peer.flush().await });
+            flush.await.unwrap();
+            author.go_away();
+        };
+        join_all(authors.iter().map(send_and_crash)).await;
+        sleep(seconds(90)).await;
+        for author in authors {
+            let photos = |reader: &Person| {
+                let story = reader.story_of(author).into_iter();
+                story.filter(|entry| entry.starts_with('x')).count()
+            };
+            let counts: Vec<_> = readers.iter().map(photos).collect();
+            assert!(counts.iter().all(|count| *count == counts[0]), "{counts:?}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn readers_that_fall_behind_by_more_than_is_kept_go_on_within_seconds() {
+    on_both_transports(None, async |room| {
+        room.bits_per_second.store(1_000_000_000, Relaxed);
+        let [anna, _ben] = room.fill().await;
+        room.bits_per_second.store(80_000_000, Relaxed);
+        let readers = join_all([2, 3, 4].map(|number| room.join(number))).await;
+        sleep(seconds(10)).await;
+        for _ in 0..24 {
+            anna.say(&photo(5)).await;
+            let peer = anna.peer.clone();
+            let flush = anna.process.run(async move { peer.flush().await });
+            flush.await.unwrap();
+        }
+        anna.say("end").await;
+        for reader in &readers {
+            let has_end = || reader.story_of(&anna).contains(&"end".to_owned());
+            let time = until("the end", has_end).await;
+            assert!(time < seconds(25), "{time:?}");
+            assert_eq!(reader.has_lagged(), reader.received("chat").len() < 25);
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_slow_reader_skips_replaced_pictures_and_soon_has_the_last_one() {
+    on_both_transports(None, async |room| {
+        let [anna, _ben] = room.fill().await;
+        room.bits_per_second.store(8_000_000, Relaxed);
+        let chloe = room.join(2).await;
+        sleep(seconds(5)).await;
+        for number in 0..60 {
+            let picture = format!("{number:<10}{}", photo(1));
+            let sent = anna.try_send("screen", &picture, ChannelOptions::latest("picture"));
+            sent.await.unwrap();
+            sleep(ms(250)).await;
+        }
+        let (shown, ended) = (chloe.received("screen").len(), Instant::now());
+        let is_last = |entry: &String| entry.trim() == "59";
+        until("the last", || chloe.story_of(&anna).iter().any(is_last)).await;
+        assert!(ended.elapsed() < seconds(4), "{:?}", ended.elapsed());
+        assert!(shown >= 10 && !chloe.has_lagged(), "{shown}");
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_fast_reader_skips_no_picture_although_several_are_under_way() {
+    on_both_transports(None, async |room| {
+        let [anna, ben] = room.fill().await;
+        for number in 0..100 {
+            let picture = format!("{number:<20000}");
+            let sent = anna.try_send("screen", &picture, ChannelOptions::latest("picture"));
+            sent.await.unwrap();
+            sleep(ms(25)).await;
+        }
+        sleep(seconds(1)).await;
+        assert_eq!(ben.received("screen").len(), 100);
+    });
+}
