@@ -33,6 +33,10 @@ const MAX_READER_BACKLOG: usize = MEMORY_BUDGET / 2;
 /// are evicted in the same pass.
 const EXTRA_EVICTION_BYTES: usize = MEMORY_BUDGET / 16;
 
+/// The authors with the fewest bytes are evicted last, up to this many bytes together. So a busy
+/// author cannot push out a quiet one's messages.
+const QUIET_AUTHORS_BYTES: usize = MEMORY_BUDGET / 4;
+
 /// The limit on the stated sizes of one author's incomplete messages. Further messages are queued.
 pub(super) const MAX_BYTES_PER_AUTHOR: usize = MAX_SIZE;
 
@@ -136,7 +140,7 @@ impl LargeMessages {
     /// Evicts messages until `size` more bytes fit, and returns whether they do.
     ///
     /// It may free [`EXTRA_EVICTION_BYTES`] more. Complete messages go first, least recently used
-    /// first. Incomplete messages follow, beginning with the one that would take longest to finish.
+    /// first, and those of quiet authors last. Incomplete messages follow, beginning with the one that would take longest to finish.
     fn free(&mut self, now: Mono, size: usize, may_evict: MayEvict) -> bool {
         loop {
             let excess = self
@@ -148,12 +152,14 @@ impl LargeMessages {
                 return true;
             }
             let mut backlogs = self.backlogs();
+            let quiet = self.quiet_authors();
             let held = self.held.iter();
             let may = held.filter(|(_, held)| may_evict(self, now, &backlogs, held));
             let order = |held: &LargeMessage| {
                 (
                     !held.is_complete(),
                     Reverse(held.left_ms(now)),
+                    quiet.contains_key(&held.message.origin),
                     held.last_progress,
                 )
             };
@@ -224,6 +230,22 @@ impl LargeMessages {
                 .is_none_or(|bytes| *bytes <= MAX_READER_BACKLOG)
         };
         !held.active_readers(now, &self.paths).any(has_share)
+    }
+
+    /// The authors that share [`QUIET_AUTHORS_BYTES`].
+    fn quiet_authors(&self) -> Map<PeerId, usize> {
+        let mut authors: Map<PeerId, usize> = Map::default();
+        for held in self.held.complete.values() {
+            if let Some(bytes) = authors.get_or_insert_with(held.message.origin, || 0) {
+                *bytes = bytes.saturating_add(held.size);
+            }
+        }
+        let mut most = QUIET_AUTHORS_BYTES;
+        while authors.values().sum::<usize>() > QUIET_AUTHORS_BYTES {
+            authors.retain(|_, bytes| *bytes <= most);
+            most /= 2;
+        }
+        authors
     }
 
     fn backlogs(&self) -> Backlogs {

@@ -80,6 +80,8 @@ pub(super) struct LargeMessage {
     pub(super) timeouts: u8,
     /// The first source has said that it lacks the message.
     pub(super) is_refused: bool,
+    /// The neighbours that have said so, and have not turned out to have it since.
+    pub(super) lacking: Map<LinkId, ()>,
     /// We have asked all neighbours for a piece, and the first to send one becomes the source.
     pub(super) is_searching: bool,
     /// If we have searched during this stall of an orphan (see `stalls`), when answers were due.
@@ -119,6 +121,7 @@ impl LargeMessage {
             due: now + PIECE_TIMEOUT,
             timeouts: 0,
             is_refused: false,
+            lacking: Map::default(),
             is_searching: false,
             searched_at: None,
             orphan_patience: None,

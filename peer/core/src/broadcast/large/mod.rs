@@ -178,6 +178,7 @@ impl LargeMessages {
         self.paths.remove(&link);
         for held in self.held.values_mut().chain(&mut self.queue.waiting) {
             held.readers.remove(&link);
+            held.lacking.remove(&link);
             if held.sources.front() == Some(&link) {
                 held.cancel_requests();
                 held.due = now;
@@ -250,10 +251,8 @@ impl LargeMessages {
         for id in &skipped {
             self.abandon(id, out);
         }
-        if self.incomplete_bytes(newer.origin) > 0 {
-            for link in links {
-                self.request_pieces(now, link, newer.origin, out);
-            }
+        for link in links {
+            self.request_pieces(now, link, newer.origin, out);
         }
         skipped
     }
@@ -448,6 +447,7 @@ impl LargeMessages {
         if std::mem::take(&mut held.is_searching) && link != Some(from) && neighbors.is_up(from) {
             held.prefer_source(from);
         }
+        held.lacking.remove(&from);
         (held.timeouts, held.is_refused) = (0, false);
         held.received = held.received.saturating_add(1);
         held.last_progress = now;
@@ -532,6 +532,7 @@ impl LargeMessages {
             return served;
         };
         let ours = held.way.hops == 0;
+        held.lacking.remove(&link);
         if !held.readers.contains_key(&link) {
             held.readers.insert(link, Reader::new(now));
         }
@@ -582,7 +583,8 @@ impl LargeMessages {
     /// Ordered messages are fetched in order. Otherwise the message with the fewest pieces in
     /// flight goes first, so that a short message does not wait for a long one.
     fn request_pieces(&mut self, now: Mono, link: LinkId, author: PeerId, out: &mut Vec<Output>) {
-        let Some(path) = path(&mut self.paths, now, link) else {
+        let has_download = self.incomplete_bytes(author) > 0;
+        let Some(path) = path(&mut self.paths, now, link).filter(|_| has_download) else {
             return;
         };
         // A new author's window starts at the size that the link has sustained for others.

@@ -26,8 +26,6 @@ pub(super) struct Reader {
     pub(super) waiting: Vec<u32>,
     /// The neighbour has reported that it has the complete message.
     pub(super) is_done: bool,
-    /// The neighbour has said that it lacks the message, which it may have dropped.
-    pub(super) has_refused: bool,
     /// We have already tried this neighbour in place of a slow source.
     pub(super) was_preferred: bool,
 }
@@ -39,7 +37,6 @@ impl Reader {
             sent: Vec::new(),
             waiting: Vec::new(),
             is_done: false,
-            has_refused: false,
             was_preferred: false,
         }
     }

@@ -53,8 +53,9 @@ impl LargeMessage {
     /// When we give an orphan up, unless a neighbour has said that it has all of it.
     fn abandoned_at(&self) -> Option<Mono> {
         let end = self.searched_at? + self.orphan_patience?;
-        let has_all = |reader: &Reader| reader.is_done && !reader.has_refused;
-        (!self.readers.values().any(has_all)).then_some(end)
+        let has_all =
+            |(link, reader): (_, &Reader)| reader.is_done && !self.lacking.contains_key(link);
+        (!self.readers.iter().any(has_all)).then_some(end)
     }
 
     pub(super) const fn note_progress_of_author(&mut self, now: Mono) {
@@ -94,13 +95,14 @@ impl LargeMessages {
         let Some(held) = self.held.incomplete.get_mut(id) else {
             return;
         };
-        if let Some(reader) = held.readers.get_mut(&link) {
-            reader.has_refused = true;
-        }
+        held.lacking.insert(link, ());
         if neighbors.up_peer(link) == Some(held.message.origin) {
             held.orphan_patience = Some(ORPHAN_PATIENCE);
         }
-        if held.sources.front() == Some(&link) {
+        let is_nowhere = (neighbors.mesh_links()).all(|(link, _)| held.lacking.contains_key(&link));
+        if is_nowhere && held.orphan_patience == Some(ORPHAN_PATIENCE) {
+            (held.timeouts, held.due) = (MAX_TIMEOUTS, now);
+        } else if held.sources.front() == Some(&link) {
             held.is_refused = true;
             // A neighbour that lacks a missed message is unlikely to get it soon.
             let is_only_source = held.way.is_fetched && held.sources.len() == 1;
@@ -169,6 +171,9 @@ impl LargeMessages {
             if now < held.deadline() {
                 continue;
             }
+            // If the message leaves its source, the author's next one gets its turn there.
+            let (source, author) = (held.sources.front().copied(), held.message.origin);
+            idle.extend(source.map(|link| (link, author)));
             if (held.timeouts >= MAX_TIMEOUTS && now >= held.due)
                 || held.abandoned_at().is_some_and(|at| at <= now)
             {
@@ -183,7 +188,6 @@ impl LargeMessages {
                 continue;
             }
             held.due = now + PIECE_TIMEOUT;
-            let source = held.sources.front().copied();
             if source.is_some_and(is_paused) {
                 held.last_progress = now;
             }
@@ -213,7 +217,6 @@ impl LargeMessages {
                     held.search(neighbors, out);
                 }
             }
-            let author = held.message.origin;
             idle.extend(held.sources.front().map(|link| (*link, author)));
         }
         for id in old {

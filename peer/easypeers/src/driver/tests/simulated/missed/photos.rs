@@ -197,3 +197,27 @@ fn a_fast_reader_skips_no_picture_although_several_are_under_way() {
         assert_eq!(ben.received("screen").len(), 100);
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_busy_author_does_not_push_out_the_photo_of_a_quiet_one() {
+    on_both_transports(None, async |room| {
+        room.bits_per_second.store(1_000_000_000, Relaxed);
+        let [anna, ben, chloe] = room.fill().await;
+        chloe.go_away();
+        sleep(seconds(15)).await;
+        anna.say(&photo(1)).await;
+        for _ in 0..20 {
+            ben.send("files", &photo(4)).await;
+            sleep(seconds(1)).await;
+        }
+        sleep(seconds(20)).await;
+        chloe.come_back();
+        chloe.first_link().await;
+        let told = until("lagged", || chloe.has_lagged()).await;
+        assert!(told < seconds(3), "{told:?}");
+        sleep(seconds(10)).await;
+        assert_eq!(chloe.received("chat").len(), 1);
+        assert!(!chloe.received("files").is_empty());
+    });
+}
