@@ -305,7 +305,8 @@ impl Broadcast {
             self.inbox.add(id, whole);
             self.release(clocks.mono, id);
         }
-        self.large.start_queued(clocks.mono, &mut self.out);
+        self.large
+            .start_queued(clocks.mono, neighbors, &mut self.out);
     }
 
     fn release(&mut self, now: Mono, id: LogId) {

@@ -329,7 +329,7 @@ impl Broadcast {
         if served.done {
             // The message may be evictable now, which would free memory for one that waits.
             self.flush(clocks, neighbors);
-            self.large.start_queued(now, &mut self.out);
+            self.large.start_queued(now, neighbors, &mut self.out);
         }
         // Serving a piece is progress for a message whose confirmation we wait for: our own, or one
         // that we hand over for an author that has left.

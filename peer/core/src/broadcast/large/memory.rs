@@ -7,6 +7,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+use std::time::Duration;
 
 use easypeers_proto::crypto::manifest::MAX_SIZE;
 use easypeers_proto::{MessageId, PeerId};
@@ -16,6 +17,7 @@ use super::message::{LargeMessage, READER_IDLE_TIMEOUT, SLOW_DOWNLOAD_MS};
 use crate::broadcast::Output;
 use crate::map::Map;
 use crate::message::LinkId;
+use crate::neighbors::Neighbors;
 use crate::time::Mono;
 
 /// The most bytes of large messages, complete or not, that are held at once. A browser tab has less
@@ -28,6 +30,11 @@ pub(super) const MEMORY_BUDGET: usize = if cfg!(target_family = "wasm") {
 
 /// The most unfetched bytes that one slow reader can protect from eviction.
 const MAX_READER_BACKLOG: usize = MEMORY_BUDGET / 2;
+
+/// A reader that has completed a message within the first time also protects all messages up to the
+/// second age. The fastest reader then cannot draw an author so far ahead that the others lose
+/// messages, and a slow one still lets a whole budget pass in that time.
+const KEEPING_UP: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(10));
 
 /// Finding messages to evict is slow, so up to this many extra bytes of complete, unused messages
 /// are evicted in the same pass.
@@ -84,7 +91,12 @@ impl LargeMessages {
 
     /// Starts the downloads of the queued messages that now fit. The author with the fewest bytes
     /// in incomplete messages goes first, so that none takes all the memory that becomes free.
-    pub(in crate::broadcast) fn start_queued(&mut self, now: Mono, out: &mut Vec<Output>) {
+    pub(in crate::broadcast) fn start_queued(
+        &mut self,
+        now: Mono,
+        neighbors: &Neighbors,
+        out: &mut Vec<Output>,
+    ) {
         // A download counts against the budget only as its pieces arrive.
         let mut started = 0usize;
         loop {
@@ -110,10 +122,12 @@ impl LargeMessages {
                 return;
             }
             // An evicted download may join the queue, so the message leaves it first.
-            let next = self.queue.waiting.remove(at);
+            let mut next = self.queue.waiting.remove(at);
             if !self.free(now, started, may_evict) {
                 return self.enqueue_again(at, next);
             }
+            next.restart(now);
+            next.race(neighbors, out);
             self.begin(now, next, out);
         }
     }
@@ -140,7 +154,8 @@ impl LargeMessages {
     /// Evicts messages until `size` more bytes fit, and returns whether they do.
     ///
     /// It may free [`EXTRA_EVICTION_BYTES`] more. Complete messages go first, least recently used
-    /// first, and those of quiet authors last. Incomplete messages follow, beginning with the one that would take longest to finish.
+    /// first, and those of quiet authors last. Incomplete messages follow, beginning with the one
+    /// that would take longest to finish.
     fn free(&mut self, now: Mono, size: usize, may_evict: MayEvict) -> bool {
         loop {
             let excess = self
@@ -225,9 +240,12 @@ impl LargeMessages {
                 && now >= held.last_progress + READER_IDLE_TIMEOUT;
         }
         let has_share = |link| {
-            backlogs
-                .get(&link)
-                .is_none_or(|bytes| *bytes <= MAX_READER_BACKLOG)
+            let completed = self.paths.get(&link).and_then(|path| path.completed);
+            let keeps_up = completed.is_some_and(|at| now < at + KEEPING_UP.0);
+            (keeps_up && now < held.since + KEEPING_UP.1)
+                || backlogs
+                    .get(&link)
+                    .is_none_or(|bytes| *bytes <= MAX_READER_BACKLOG)
         };
         !held.active_readers(now, &self.paths).any(has_share)
     }

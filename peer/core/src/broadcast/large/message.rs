@@ -134,9 +134,9 @@ impl LargeMessage {
     /// Begins the download again, without any piece.
     pub(super) fn restart(&mut self, now: Mono) {
         let pieces = std::mem::take(&mut self.pieces);
-        let sources = std::mem::take(&mut self.sources);
         *self = Self {
-            sources,
+            sources: std::mem::take(&mut self.sources),
+            readers: std::mem::take(&mut self.readers),
             ..Self::new(now, self.way, &self.message, self.size, pieces)
         };
     }

@@ -219,8 +219,7 @@ impl LargeMessages {
         }
     }
 
-    fn begin(&mut self, now: Mono, mut held: LargeMessage, out: &mut Vec<Output>) {
-        held.restart(now);
+    fn begin(&mut self, now: Mono, held: LargeMessage, out: &mut Vec<Output>) {
         let (source, author) = (held.sources.front().copied(), held.message.origin);
         self.held.insert(held.message.id, Box::new(held));
         if let Some(link) = source {
@@ -346,7 +345,8 @@ impl LargeMessages {
         neighbors: &Neighbors,
         links: Vec<LinkId>,
     ) {
-        if let Some(held) = self.held.get_mut(&message.id) {
+        let held = self.held.get_mut(&message.id);
+        if let Some(held) = held.or_else(|| self.queue.get_mut(&message.id)) {
             for link in links {
                 if neighbors.up_peer(link) != Some(message.origin) {
                     held.readers.insert(link, Reader::new(now));
@@ -477,6 +477,7 @@ impl LargeMessages {
         if held.is_complete() {
             taken.whole = Some(held.finish(neighbors, out));
             self.held.finish(&message);
+            self.hurry_predecessors(now, &message);
         }
         for held in self.held.incomplete.values_mut() {
             if held.message.origin == author {
@@ -526,7 +527,7 @@ impl LargeMessages {
         let mut served = RequestOutcome::default();
         let message = request.message;
         let Some(held) = self.held.get_mut(&message) else {
-            if !request.indices.is_empty() && self.queue.get_mut(&message).is_none() {
+            if self.queue.refuses(now, link, request) {
                 out.push(send(link, NoChunks { message }));
             }
             return served;
@@ -543,6 +544,9 @@ impl LargeMessages {
             served.done = !reader.is_done;
             reader.is_done = true;
             held.is_confirmed = true;
+            if let Some(path) = path(&mut self.paths, now, link) {
+                path.completed = Some(now);
+            }
             return served;
         }
         reader.on_request(held.pieces.len());

@@ -43,6 +43,8 @@ pub(super) struct Path {
     /// When we last received a piece along the link, and when we last sent one.
     pub(super) heard: Mono,
     pub(super) served: Mono,
+    /// When the neighbour last reported that it had completed a message.
+    pub(super) completed: Option<Mono>,
     /// An author's window is removed with the last of its messages that we hold.
     pub(super) windows: Map<PeerId, Window>,
 }
@@ -52,6 +54,7 @@ impl Path {
         Self {
             heard: now,
             served: now,
+            completed: None,
             windows: Map::default(),
         }
     }

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use easypeers_proto::MessageId;
+use easypeers_proto::wire::frame::ChunkRequest;
 
 use super::message::LargeMessage;
+use super::reader::Reader;
 use crate::budget::LARGE;
 use crate::message::LinkId;
 use crate::time::Mono;
@@ -39,6 +41,22 @@ impl Queue {
             .iter()
             .filter(|waiting| waiting.sources.front() == link);
         same.count() < LARGE.per_link && self.waiting.len() < LARGE.in_all
+    }
+
+    /// Notes a request for a message that we are not fetching, and returns whether to refuse it.
+    ///
+    /// For a queued message, only a neighbour's first request is refused. That makes it try other
+    /// sources, but not give up.
+    pub(super) fn refuses(&mut self, now: Mono, link: LinkId, request: &ChunkRequest) -> bool {
+        let is_report = request.indices.is_empty();
+        let readers = self.get_mut(&request.message).map(|held| &mut held.readers);
+        let Some(reader) =
+            readers.and_then(|all| all.get_or_insert_with(link, || Reader::new(now)))
+        else {
+            return !is_report;
+        };
+        reader.is_done |= is_report;
+        !is_report && !std::mem::replace(&mut reader.was_refused, true)
     }
 
     pub(super) fn get_mut(&mut self, id: &MessageId) -> Option<&mut LargeMessage> {

@@ -26,6 +26,8 @@ pub(super) struct Reader {
     pub(super) waiting: Vec<u32>,
     /// The neighbour has reported that it has the complete message.
     pub(super) is_done: bool,
+    /// We have refused a request, because the message was queued.
+    pub(super) was_refused: bool,
     /// We have already tried this neighbour in place of a slow source.
     pub(super) was_preferred: bool,
 }
@@ -37,6 +39,7 @@ impl Reader {
             sent: Vec::new(),
             waiting: Vec::new(),
             is_done: false,
+            was_refused: false,
             was_preferred: false,
         }
     }

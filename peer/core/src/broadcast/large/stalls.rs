@@ -1,4 +1,4 @@
-//! Decides what happens when the download of a large message stalls.
+//! Decides what happens when the download of a large message stalls or falls behind.
 //!
 //! A *source* (the neighbour that we fetch from) that sends no piece in time is replaced by the
 //! next one. If that fails too, we *search*: every neighbour is asked for one piece, and the first
@@ -31,6 +31,12 @@ const MAX_TIMEOUTS: u8 = 15;
 /// a timeout.
 const REFUSAL_DELAY: Duration = Duration::from_millis(300);
 
+/// A search brings a spare piece from each neighbour. That pays only for a message of this many.
+const MIN_PIECES_FOR_RACE: usize = 32;
+
+/// How long the last pieces of a message may take once a later message has overtaken it.
+const OVERTAKEN_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// How long an orphan may stall before we search for it.
 const ORPHAN_SEARCH_DELAY: Duration = Duration::from_secs(2);
 
@@ -60,6 +66,15 @@ impl LargeMessage {
 
     pub(super) const fn note_progress_of_author(&mut self, now: Mono) {
         (self.stalled_since, self.searched_at) = (now, None);
+    }
+
+    /// Gives up the source of a message that has had to wait for earlier ones, and searches for the
+    /// fastest one. The old source may be too busy for us ever to catch up.
+    pub(super) fn race(&mut self, neighbors: &Neighbors, out: &mut Vec<Output>) {
+        if self.pieces.len() >= MIN_PIECES_FOR_RACE && neighbors.mesh_links().nth(1).is_some() {
+            self.sources.clear();
+            self.search(neighbors, out);
+        }
     }
 
     /// Asks the neighbours for the first piece that we lack.
@@ -108,6 +123,27 @@ impl LargeMessages {
             let is_only_source = held.way.is_fetched && held.sources.len() == 1;
             held.timeouts = held.timeouts.saturating_add(is_only_source.into());
             held.due = held.due.min(now + REFUSAL_DELAY);
+        }
+    }
+
+    /// Moves the downloads that this complete message has overtaken to its source. Otherwise later
+    /// messages would pile up behind them.
+    pub(super) fn hurry_predecessors(&mut self, now: Mono, id: &MessageId) {
+        let complete = self.held.complete.get(id);
+        let Some((later, &link)) = complete.and_then(|held| Some((held, held.sources.front()?)))
+        else {
+            return;
+        };
+        for held in self.held.incomplete.values_mut() {
+            let is_about_to_end = held.received.saturating_add(held.in_flight) == held.pieces.len()
+                && now < held.last_progress + OVERTAKEN_TIMEOUT;
+            if held.precedes(later)
+                && held.sources.front() != Some(&link)
+                && !is_about_to_end
+                && !held.lacking.contains_key(&link)
+            {
+                held.prefer_source(link);
+            }
         }
     }
 
@@ -225,7 +261,7 @@ impl LargeMessages {
             }
         }
         self.queue.last_check = now;
-        self.start_queued(now, out);
+        self.start_queued(now, neighbors, out);
         for (link, author) in idle {
             self.request_pieces(now, link, author, out);
         }

@@ -309,12 +309,12 @@ fn what_there_is_no_space_for_is_fetched_later() {
     assert_eq!(started[..16], [Started::Yes; 16], "the share of an author");
     assert_eq!(started[16..], [Started::Later; 4]);
     all.add_source(Mono::ZERO, OTHER, mib[16].id, &mut out);
-    all.start_queued(Mono::ZERO, &mut out);
+    all.start_queued(Mono::ZERO, &neighbors(6), &mut out);
     assert!(all.is_queued(&mib[16].id));
     for index in 0..64 {
         all.on_chunk(Mono::ZERO, &nobody, FIRST, chunk(&mib[0], index), &mut out);
     }
-    all.start_queued(Mono::ZERO, &mut out);
+    all.start_queued(Mono::ZERO, &neighbors(6), &mut out);
     assert_eq!(all.held.get(&mib[16].id).unwrap().sources, [FIRST, OTHER]);
     assert!(all.is_queued(&mib[17].id));
     all.check();

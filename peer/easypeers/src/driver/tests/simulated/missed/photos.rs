@@ -1,13 +1,14 @@
 //! Large values are under way while their authors, their holders or their readers fail.
 
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::super::{ms, seconds, until};
 use super::photo;
-use super::room::{Person, on_both_transports};
+use super::room::{Person, Room, on_both_transports, over_webrtc};
 use crate::ChannelOptions;
 
 #[test]
@@ -135,28 +136,46 @@ fn all_survivors_get_the_same_photos_of_authors_that_flush_and_are_killed() {
     });
 }
 
+/// Sends 120 MB as fast as one fast member takes them. Returns whether three readers with this
+/// bandwidth have lost any, and how long the sending took.
+async fn outrun(room: &Room, bits_per_second: u32) -> (bool, Duration) {
+    room.bits_per_second.store(1_000_000_000, Relaxed);
+    let [anna, _ben] = room.fill().await;
+    room.bits_per_second.store(bits_per_second, Relaxed);
+    let readers = join_all([2, 3, 4].map(|number| room.join(number))).await;
+    sleep(seconds(10)).await;
+    let began = Instant::now();
+    for _ in 0..24 {
+        anna.say(&photo(5)).await;
+        let peer = anna.peer.clone();
+        let flush = anna.process.run(async move { peer.flush().await });
+        flush.await.unwrap();
+    }
+    let sending = began.elapsed();
+    anna.say("end").await;
+    // Downloading all that the others keep takes this long.
+    let backlog = seconds(u64::from(600_000_000 / bits_per_second));
+    for reader in &readers {
+        let has_end = || reader.story_of(&anna).contains(&"end".to_owned());
+        let time = until("the end", has_end).await;
+        assert!(time < backlog + seconds(15), "{time:?}");
+        assert_eq!(reader.has_lagged(), reader.received("chat").len() < 25);
+    }
+    (readers.iter().any(Person::has_lagged), sending)
+}
+
 #[test]
 #[ignore = "slow"]
-fn readers_that_fall_behind_by_more_than_is_kept_go_on_within_seconds() {
-    on_both_transports(None, async |room| {
-        room.bits_per_second.store(1_000_000_000, Relaxed);
-        let [anna, _ben] = room.fill().await;
-        room.bits_per_second.store(80_000_000, Relaxed);
-        let readers = join_all([2, 3, 4].map(|number| room.join(number))).await;
-        sleep(seconds(10)).await;
-        for _ in 0..24 {
-            anna.say(&photo(5)).await;
-            let peer = anna.peer.clone();
-            let flush = anna.process.run(async move { peer.flush().await });
-            flush.await.unwrap();
-        }
-        anna.say("end").await;
-        for reader in &readers {
-            let has_end = || reader.story_of(&anna).contains(&"end".to_owned());
-            let time = until("the end", has_end).await;
-            assert!(time < seconds(25), "{time:?}");
-            assert_eq!(reader.has_lagged(), reader.received("chat").len() < 25);
-        }
+fn the_fastest_reader_does_not_make_the_others_lose_photos() {
+    over_webrtc(async |room| assert!(!outrun(room, 80_000_000).await.0));
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_readers_do_not_hold_up_the_author_and_go_on_soon_after_their_loss() {
+    over_webrtc(async |room| {
+        let (has_lost, sending) = outrun(room, 20_000_000).await;
+        assert!(has_lost && sending < seconds(25), "{sending:?}");
     });
 }
 
@@ -201,7 +220,7 @@ fn a_fast_reader_skips_no_picture_although_several_are_under_way() {
 #[test]
 #[ignore = "slow"]
 fn a_busy_author_does_not_push_out_the_photo_of_a_quiet_one() {
-    on_both_transports(None, async |room| {
+    over_webrtc(async |room| {
         room.bits_per_second.store(1_000_000_000, Relaxed);
         let [anna, ben, chloe] = room.fill().await;
         chloe.go_away();

@@ -31,24 +31,33 @@ pub(super) fn on_both_transports(
     test: impl AsyncFn(&Room) + Sync,
 ) {
     for udp in [Udp::Works, Udp::Blocked] {
-        println!("UDP: {udp:?}");
-        super::super::sweep::simulate(|| async {
-            tracker::seed_choices(1);
-            let tracker = RealTracker::start(|settings| {
-                if pass_lifetime.is_some() {
-                    Backend::configure(settings);
-                }
-            });
-            let room = Room {
-                tracker,
-                backend: pass_lifetime.map(|time| Arc::new(Backend::with_lifetime(time))),
-                udp,
-                bits_per_second: AtomicU32::new(100_000_000),
-                runs: AtomicU64::new(0),
-            };
-            test(&room).await;
-        });
+        play(udp, pass_lifetime, &test);
     }
+}
+
+/// Plays a test that sends more than the fallback allows.
+pub(super) fn over_webrtc(test: impl AsyncFn(&Room) + Sync) {
+    play(Udp::Works, None, &test);
+}
+
+fn play(udp: Udp, pass_lifetime: Option<Duration>, test: &(impl AsyncFn(&Room) + Sync)) {
+    println!("UDP: {udp:?}");
+    super::super::sweep::simulate(|| async {
+        tracker::seed_choices(1);
+        let tracker = RealTracker::start(|settings| {
+            if pass_lifetime.is_some() {
+                Backend::configure(settings);
+            }
+        });
+        let room = Room {
+            tracker,
+            backend: pass_lifetime.map(|time| Arc::new(Backend::with_lifetime(time))),
+            udp,
+            bits_per_second: AtomicU32::new(100_000_000),
+            runs: AtomicU64::new(0),
+        };
+        test(&room).await;
+    });
 }
 
 impl Room {
