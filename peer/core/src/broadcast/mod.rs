@@ -248,6 +248,7 @@ impl Broadcast {
             Input::Leave => self.tell_due(clocks, now + Duration::from_secs(60)),
             Input::Timeout => self.on_timeout(clocks, neighbors),
         }
+        self.reveal_if_needed(now);
         self.tidy(clocks, is_leaving);
         self.run_timers(clocks, neighbors, None);
     }
@@ -369,7 +370,7 @@ impl Broadcast {
             self.relinks_until = now + RELINK_TIME;
             self.handover.on_relink(now);
         }
-        self.add_outlet(clocks, link);
+        self.add_outlet(clocks, neighbors, link);
         self.review_all(clocks, neighbors);
     }
 

@@ -239,6 +239,7 @@ impl Broadcast {
         has_left: &dyn Fn(PeerId) -> bool,
     ) {
         self.is_leaving = true;
+        self.reveal_if_needed(clocks.mono);
         let mut adopted = Vec::new();
         for (id, log) in self.logs.by_id.iter() {
             if log

@@ -1,9 +1,15 @@
 //! Tells each neighbour how far we have got in each log, and records the neighbours' positions.
 //!
-//! A new link gets all our positions, and after that only those that have changed. The links take
+//! A new link gets our positions, and after that only those that have changed. The links take
 //! turns, so that the number of packets does not grow with the number of links, and a member still
 //! hears from one of its neighbours soon after any loss.
+//!
+//! A neighbour fetches the last messages of each log that it hears of, and keeps them for members
+//! that are away. In a room with many visitors that would slow every visit down, so we *withhold*
+//! most logs that have not changed since the neighbour's start.
 
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::time::Duration;
 
 use easypeers_proto::crypto::place::LogId;
@@ -11,6 +17,7 @@ use easypeers_proto::wire::frame::{Position, Positions};
 
 use super::fetch::WANT_RATE;
 use super::log::{Log, Remote};
+use super::outgoing::witness;
 use super::{Broadcast, our_time, send};
 use crate::budget::HEARSAY;
 use crate::count::add;
@@ -32,6 +39,15 @@ const MANY_LINKS: usize = 12;
 /// leave, and wait for a confirmation.
 const PROMPT_AFTER: Duration = Duration::from_secs(1);
 
+/// A neighbour hears of this many logs from before its start, which are the newest ones.
+const MAX_EARLIER_LOGS: usize = 8;
+
+/// While a member is away, a neighbour that has stayed this long hears of all logs.
+const WITHHOLDING_TIME: Duration = Duration::from_secs(10);
+
+/// How far our estimate of a neighbour's start may be off.
+const START_TOLERANCE: Duration = Duration::from_secs(1);
+
 /// The state of one link to a member.
 #[derive(Debug)]
 pub(super) struct Outlet {
@@ -39,6 +55,8 @@ pub(super) struct Outlet {
     stale: Vec<LogId>,
     pub(super) due: Option<Mono>,
     told_at: Option<Mono>,
+    /// If we withhold logs from the neighbour, our estimate of its start.
+    withheld_before: Option<Mono>,
     /// Since when the neighbour has followed all logs, by our clock.
     pub(super) complete_since_ms: Option<u64>,
     /// How many logs we know only from this neighbour's positions.
@@ -68,14 +86,28 @@ impl Log {
 }
 
 impl Broadcast {
-    /// Sends all our positions along a new link.
-    pub(super) fn add_outlet(&mut self, clocks: Now, link: LinkId) {
+    /// Sends our first positions along a new link.
+    pub(super) fn add_outlet(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId) {
         let now = clocks.mono;
         self.expire_logs(clocks);
+        let started =
+            witness(clocks, neighbors, link).map_or(Mono::ZERO, |witness| witness.started);
+        let (mut told, mut earlier, mut withholds) = (Vec::new(), BinaryHeap::new(), false);
+        for (id, log) in self.logs.by_id.iter().filter(|(_, log)| log.have > 0) {
+            if log.is_own || log.changed >= started || (id.is_latest() && self.logs.is_wanted(*id))
+            {
+                told.push(*id);
+            } else if !id.is_latest() {
+                earlier.push(Reverse((log.changed, *id)));
+                withholds |= earlier.len() > MAX_EARLIER_LOGS && earlier.pop().is_some();
+            }
+        }
+        told.extend(earlier.iter().map(|Reverse((_, id))| *id));
         let outlet = Outlet {
             stale: Vec::new(),
             due: Some(now),
             told_at: None,
+            withheld_before: withholds.then_some(started),
             complete_since_ms: None,
             hearsay: 0,
             shunned_until: Mono::ZERO,
@@ -84,11 +116,37 @@ impl Broadcast {
             wants: TokenBucket::full(now, WANT_RATE),
         };
         self.outlets.insert(link, outlet);
-        let known = self.logs.by_id.iter().filter(|(_, log)| log.have > 0);
-        for id in known.map(|(id, _)| *id).collect::<Vec<_>>() {
+        for id in told {
             self.mark_stale(now, id, |other| other == link);
         }
-        self.tell(clocks, link);
+        let wants_earlier = self.logs.start(clocks).wanted_ms < self.complete_since_ms(clocks);
+        self.tell(clocks, link, wants_earlier);
+    }
+
+    /// Schedules the withheld positions for the neighbours that may have to keep those logs for
+    /// others, because a member is away or we are leaving.
+    pub(super) fn reveal_if_needed(&mut self, now: Mono) {
+        let is_due = |started: Mono| {
+            self.is_leaving || (self.expects_return && now >= started + WITHHOLDING_TIME)
+        };
+        let due = self
+            .outlets
+            .iter()
+            .filter(|(_, outlet)| outlet.withheld_before.is_some_and(is_due));
+        for link in due.map(|(link, _)| *link).collect::<Vec<_>>() {
+            self.reveal(now, link);
+        }
+    }
+
+    fn reveal(&mut self, now: Mono, link: LinkId) {
+        if (self.outlets.get_mut(&link))
+            .is_some_and(|outlet| outlet.withheld_before.take().is_some())
+        {
+            let known = self.logs.by_id.iter().filter(|(_, log)| log.have > 0);
+            for id in known.map(|(id, _)| *id).collect::<Vec<_>>() {
+                self.mark_stale(now, id, |other| other == link);
+            }
+        }
     }
 
     /// Schedules our position in this log for the links that `is_concerned` selects.
@@ -148,7 +206,7 @@ impl Broadcast {
     pub(super) fn tell_due(&mut self, clocks: Now, until: Mono) {
         let is_due = |outlet: &Outlet| outlet.due.is_some_and(|due| due <= until);
         while let Some((link, _)) = { self.outlets.iter().find(|(_, outlet)| is_due(outlet)) } {
-            self.tell(clocks, *link);
+            self.tell(clocks, *link, false);
         }
     }
 
@@ -172,13 +230,17 @@ impl Broadcast {
         }
     }
 
-    /// Sends the changed positions along one link, as far as they fit into a frame.
-    fn tell(&mut self, clocks: Now, link: LinkId) {
+    /// Sends the changed positions along one link, as far as they fit into a frame. If the link's
+    /// first frame `asks`, the neighbour withholds nothing.
+    fn tell(&mut self, clocks: Now, link: LinkId, asks: bool) {
         let (now, complete_since_ms) = (clocks.mono, self.complete_since_ms(clocks));
         let Some(outlet) = self.outlets.get_mut(&link) else {
             return;
         };
-        let mut frame = Positions::default();
+        let mut frame = Positions {
+            asks,
+            ..Positions::default()
+        };
         if outlet.told_at.replace(now).is_none() {
             frame.complete_ms = Some(clocks.wall_ms.saturating_sub(complete_since_ms));
         }
@@ -223,9 +285,17 @@ impl Broadcast {
         };
         if let Some(complete_ms) = frame.complete_ms {
             outlet.complete_since_ms = Some(clocks.wall_ms.saturating_sub(complete_ms));
+            // Our estimate is wrong if the neighbour's clock is ahead.
+            let started = clocks
+                .mono
+                .saturating_sub(Duration::from_millis(complete_ms));
+            if frame.asks || outlet.withheld_before > Some(started + START_TOLERANCE) {
+                self.reveal(clocks.mono, link);
+                self.tell(clocks, link, false);
+            }
         }
         if frame.asks {
-            self.tell(clocks, link);
+            self.tell(clocks, link, false);
         }
         for position in &frame.list {
             if !self.note_position(clocks, neighbors, link, position) {
@@ -267,12 +337,17 @@ impl Broadcast {
             let born_ms = our_time(clocks, neighbors, link, position.born_ms);
             log.born_ms = log.born_ms.max(born_ms);
         }
+        let was_withheld = log.have > 0 && !log.remotes.contains_key(&link);
         if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {
             let dropped = position.have.saturating_sub(position.kept.into());
             remote.have = remote.have.max(position.have);
             remote.dropped = remote.dropped.max(dropped);
             remote.cost = position.cost.saturating_add(self.tree.link_cost(link));
             remote.wish = position.wish;
+        }
+        // The neighbour has the log from somebody else, and cannot leave until we confirm it.
+        if was_withheld {
+            self.mark_stale(clocks.mono, position.log, |other| other == link);
         }
         true
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use tokio::time::{sleep, sleep_until};
 
-use self::room::{Person, on_both_transports};
+use self::room::{Person, Room, on_both_transports};
 use super::workloads::backend::Backend;
 use super::{ms, seconds, until};
 use crate::{ChannelOptions, Options, User};
@@ -512,4 +512,62 @@ fn a_member_that_closes_and_restarts_with_a_slower_clock_is_listed_at_once() {
             }
         }
     });
+}
+
+/// Lets this many visitors come one after another, say their numbers and leave.
+async fn visit(room: &Room, count: u8) -> Vec<String> {
+    let mut lines = Vec::new();
+    for number in 100..100 + count {
+        let visitor = room.join(number).await;
+        visitor.say(&number.to_string()).await;
+        visitor.close().await;
+        lines.push(number.to_string());
+    }
+    lines
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_newcomer_fetches_nothing_of_most_earlier_visitors_unless_it_wants_history() {
+    on_both_transports(None, async |room| {
+        let _members: [Person; 2] = room.fill().await;
+        let mut costs = Vec::new();
+        let mut lines = Vec::new();
+        for (number, count) in [(10, 10), (11, 40)] {
+            lines.extend(visit(room, count).await);
+            let newcomer = room.join(number).await;
+            sleep(seconds(15)).await;
+            costs.push(newcomer.peer.stats().bytes_received);
+            newcomer.close().await;
+        }
+        assert!(costs[1] < costs[0] * 3 / 2, "{costs:?}");
+        let curious = room
+            .start(12, 0, |options| options.history = seconds(300))
+            .await;
+        sleep(seconds(8)).await;
+        curious.assert_chat(&lines);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_lines_of_many_visitors_reach_an_absent_member_although_their_last_witness_is_killed() {
+    for (clock_ahead_ms, is_killed) in [(0, true), (120_000, false)] {
+        on_both_transports(None, async |room| {
+            let [anna] = room.fill().await;
+            let ben = room.start(1, clock_ahead_ms, |_| {}).await;
+            sleep(seconds(10)).await;
+            ben.go_away();
+            let lines = visit(room, 12).await;
+            let _chloe = room.join(2).await;
+            sleep(seconds(16)).await;
+            if is_killed {
+                anna.go_away();
+                sleep(seconds(15)).await;
+            }
+            ben.come_back();
+            sleep(seconds(15)).await;
+            ben.assert_chat(&lines);
+        });
+    }
 }
