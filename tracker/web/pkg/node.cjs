@@ -1539,7 +1539,7 @@ var init_outbox = __esm({
       /** Waits until a neighbour has a large broadcast, and warns if that fails. The pending call also keeps a Node process running. */
       #trackUpload() {
         this.uploads++;
-        this.#peer().call("flushSilently").catch((error) => warnOnce(`a large broadcast may be lost: ${error.message}`)).finally(() => this.uploads--);
+        this.#peer().call("flushSilently").catch(() => warnOnce("a large broadcast may be lost: no other peer has confirmed it")).finally(() => this.uploads--);
       }
     };
   }
