@@ -80,6 +80,13 @@ impl Held {
     pub(super) fn insert(&mut self, id: MessageId, held: Box<LargeMessage>) {
         self.remove(&id);
         if held.is_complete() {
+            for other in self
+                .complete
+                .values_mut()
+                .take_while(|_| !held.message.is_ordered())
+            {
+                other.is_replaced |= held.message.replaces(&other.message);
+            }
             self.complete_bytes = self.complete_bytes.saturating_add(held.size);
             self.complete.insert(id, held);
         } else {

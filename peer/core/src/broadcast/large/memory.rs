@@ -153,9 +153,9 @@ impl LargeMessages {
 
     /// Evicts messages until `size` more bytes fit, and returns whether they do.
     ///
-    /// It may free [`EXTRA_EVICTION_BYTES`] more. Complete messages go first, least recently used
-    /// first, and those of quiet authors last. Incomplete messages follow, beginning with the one
-    /// that would take longest to finish.
+    /// It may free [`EXTRA_EVICTION_BYTES`] more. Complete messages go first: replaced values, then
+    /// those of busy authors, then the rest, and in each group the least recently used. Incomplete
+    /// messages follow, beginning with the one that would take longest to finish.
     fn free(&mut self, now: Mono, size: usize, may_evict: MayEvict) -> bool {
         loop {
             let excess = self
@@ -174,7 +174,8 @@ impl LargeMessages {
                 (
                     !held.is_complete(),
                     Reverse(held.left_ms(now)),
-                    quiet.contains_key(&held.message.origin),
+                    !held.is_replaced,
+                    !held.is_replaced && quiet.contains_key(&held.message.origin),
                     held.last_progress,
                 )
             };

@@ -67,6 +67,8 @@ pub(super) struct LargeMessage {
     pub(super) readers: Map<LinkId, Reader>,
     /// A neighbour has reported that it has the complete message.
     pub(super) is_confirmed: bool,
+    /// We have a newer value with `latest` for the same key.
+    pub(super) is_replaced: bool,
     /// When the download started, or when we published the message.
     pub(super) since: Mono,
     /// When a piece was last received or served, or was requested while none was in flight.
@@ -115,6 +117,7 @@ impl LargeMessage {
             sources: VecDeque::new(),
             readers: Map::default(),
             is_confirmed: false,
+            is_replaced: false,
             since: now,
             last_progress: now,
             stalled_since: now,
