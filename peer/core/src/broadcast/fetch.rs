@@ -66,8 +66,8 @@ const PATIENCE_IF_GONE: Duration = Duration::from_millis(500);
 const PATIENCE_IF_SOUGHT: Duration = Duration::from_secs(5);
 const PATIENCE_IF_OFFERED: Duration = Duration::from_secs(30);
 
-/// How often we check whether the author of a missing message is still worth waiting for.
-const AUTHOR_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often we check whether an author or a new link is still worth waiting for.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 fn round_trip(neighbors: &Neighbors, link: LinkId) -> Duration {
     // A single neighbour could answer probes late on purpose.
@@ -484,8 +484,10 @@ impl Broadcast {
         let backlog = PATIENCE_IF_OFFERED * u32::from(is_slow);
         let start = since.max(self.relinks_until) + neighbors.median_round_trip() * 4;
         let end = start + patience + backlog;
-        if (end..start + PATIENCE_IF_OFFERED).contains(&clocks.mono) && self.awaits_author(log) {
-            return Some(clocks.mono + AUTHOR_CHECK_INTERVAL);
+        if (end..start + PATIENCE_IF_OFFERED).contains(&clocks.mono)
+            && (self.awaits_author(log) || self.expects_links(clocks.mono, neighbors))
+        {
+            return Some(clocks.mono + RECHECK_INTERVAL);
         }
         Some(end)
     }

@@ -259,19 +259,28 @@ impl Handover {
         self.retain(&|_| true);
     }
 
-    /// Records that a neighbour has the messages that `has` selects.
+    /// Records that a neighbour has the messages that `has` selects, and will not fetch those of
+    /// the log in `position` up to its number.
     pub(super) fn on_witness(
         &mut self,
         now: Mono,
         witness: Witness,
+        position: Option<(LogId, u64)>,
         has: &dyn Fn(&Signed) -> bool,
     ) {
         for tracked in &mut self.tracked {
-            // Only a plain broadcast must reach an application. For a channel's values, a neighbour
-            // that started later is good enough.
-            let is_too_late =
-                tracked.is_plain() && !tracked.is_received && witness.started > tracked.published;
-            if has(&tracked.message) && !is_too_late && !tracked.witnesses.contains(&witness.peer) {
+            let message = &tracked.message;
+            let is_passed = position
+                .is_some_and(|(log, have)| message.log == Some(log) && message.sequence <= have);
+            let counts = match witness.started > tracked.published {
+                // A neighbour that started later does not need a message that others have had.
+                true if tracked.is_received => is_passed || has(message),
+                // Only a plain broadcast must reach an application. For a channel's values, such a
+                // neighbour is good enough.
+                true => !tracked.is_plain() && has(message),
+                false => has(message),
+            };
+            if counts && !tracked.witnesses.contains(&witness.peer) {
                 if tracked.witnesses.len() == MAX_WITNESSES {
                     tracked.witnesses.remove(0);
                 }

@@ -99,6 +99,10 @@ const MAX_SEEN_IDS: u32 = 65_536;
 /// After we get a link while we have no other, our further links take about this long.
 const RELINK_TIME: Duration = Duration::from_secs(3);
 
+/// If we still lack links after that, we wait this much longer for them before we give a message
+/// up.
+const LATE_LINK_TIME: Duration = Duration::from_secs(7);
+
 /// After a pause of this peer, reading what has arrived on its links takes about this long.
 const WAKING_TIME: Duration = Duration::from_millis(250);
 
@@ -268,14 +272,25 @@ impl Broadcast {
         self.run_timers(clocks, neighbors, Some(now));
         self.spare_trackers(now, neighbors);
         self.tell_due(clocks, now);
+        if self.expects_links(now, neighbors) {
+            self.large.restart_waits(now);
+        }
         let is_current = |message: &Signed| self.logs.is_current(message);
         (self.large).on_timeout(now, neighbors, &is_current, self.is_alone, &mut self.out);
+    }
+
+    /// Whether we have just returned, and may yet link to a member that has what our first
+    /// neighbours lack.
+    fn expects_links(&self, now: Mono, neighbors: &Neighbors) -> bool {
+        let most = neighbors.max_peers().min(self.traffic.room_size as usize);
+        now < self.relinks_until + LATE_LINK_TIME
+            && (1..most.saturating_sub(1)).contains(&self.outlets.len())
     }
 
     /// Starts every wait for a message again, because nothing could arrive while we were paused.
     fn on_wake(&mut self, now: Mono) {
         self.inbox.merge(now, now + WAKING_TIME, None);
-        self.large.on_wake(now);
+        self.large.restart_waits(now);
         for log in self.logs.by_id.values_mut() {
             log.stuck_since = log.stuck_since.and(Some(now));
         }
@@ -325,7 +340,7 @@ impl Broadcast {
             && let Some(witness) = witness(clocks, neighbors, link)
         {
             self.handover
-                .on_witness(now, witness, &|message| message.id == request.message);
+                .on_witness(now, witness, None, &|message| message.id == request.message);
         }
         if served.done {
             // The message may be evictable now, which would free memory for one that waits.

@@ -171,12 +171,14 @@ impl Broadcast {
             let dropped = if id.is_latest() { 0 } else { remote.dropped };
             // With a long backlog, the neighbour may drop a message before it reports having it.
             let has_fetched = |number| remote.served.contains(&number) && log.keeps(number);
-            self.handover.on_witness(clocks.mono, witness, &|message| {
-                message.log == Some(id)
-                    && (!message.is_manifest() || id.is_latest() && !log.keeps(message.sequence))
-                    && (dropped < message.sequence || has_fetched(message.sequence))
-                    && message.sequence <= remote.have
-            });
+            self.handover
+                .on_witness(clocks.mono, witness, Some((id, remote.have)), &|message| {
+                    message.log == Some(id)
+                        && (!message.is_manifest()
+                            || id.is_latest() && !log.keeps(message.sequence))
+                        && (dropped < message.sequence || has_fetched(message.sequence))
+                        && message.sequence <= remote.have
+                });
             let passed = log.remotes.values().map(|remote| remote.have);
             self.handover
                 .on_lost(id, passed.fold(log.dropped, u64::min));

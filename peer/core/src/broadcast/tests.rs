@@ -775,3 +775,18 @@ fn our_own_beacon_does_not_end_the_flooding_of_a_large_room() {
         assert_eq!(traffic.may_flood(member.now), floods, "{kind:?}");
     }
 }
+
+#[test]
+fn a_loss_is_reported_only_when_no_further_link_is_expected() {
+    let mut member = Member::new(2, 19);
+    member.broadcast.set_room_size(6);
+    let said: Vec<_> = (1..=3).map(|number| member.message(1, 1, number)).collect();
+    for link in member.links.clone() {
+        let mut tail = position(said[2].log.unwrap(), 3);
+        tail.kept = 1;
+        member.handle(positions(link, vec![tail], false));
+        member.handle(arrival(link, &said[2]));
+    }
+    assert_eq!(missed(&member.run(9 * SECOND)), 0);
+    assert!(missed(&member.run(2 * SECOND)) > 0);
+}

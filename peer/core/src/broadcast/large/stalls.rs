@@ -116,8 +116,9 @@ impl LargeMessages {
         }
         let is_nowhere = (neighbors.mesh_links()).all(|(link, _)| held.lacking.contains_key(&link));
         if is_nowhere && held.orphan_patience == Some(ORPHAN_PATIENCE) {
-            (held.timeouts, held.due) = (MAX_TIMEOUTS, now);
-        } else if held.sources.front() == Some(&link) {
+            held.timeouts = MAX_TIMEOUTS;
+        }
+        if held.sources.front() == Some(&link) {
             held.is_refused = true;
             // A neighbour that lacks a missed message is unlikely to get it soon.
             let is_only_source = held.way.is_fetched && held.sources.len() == 1;
@@ -175,9 +176,11 @@ impl LargeMessages {
         }
     }
 
-    /// Notes that we have paused, which is no stall of any download.
-    pub(in crate::broadcast) fn on_wake(&mut self, now: Mono) {
+    /// Keeps the downloads from being given up for the time until now, in which we have been paused
+    /// or short of links.
+    pub(in crate::broadcast) fn restart_waits(&mut self, now: Mono) {
         for held in self.held.incomplete.values_mut() {
+            held.timeouts = held.timeouts.min(TIMEOUTS_UNTIL_SEARCH);
             held.note_progress_of_author(now);
         }
     }

@@ -690,3 +690,23 @@ fn a_slow_source_is_replaced_by_the_author() {
     assert_eq!(source, author);
     assert!(now < SECOND * 100, "{now:?}");
 }
+
+#[test]
+fn refusals_do_not_end_a_download_while_further_links_are_expected() {
+    let mut neighbors = neighbors(6);
+    let link = link_up(&mut neighbors, &mut Random::seed_from_u64(1), 1, 2);
+    let (message, mut all) = (large(1, 8).0, LargeMessages::default());
+    all.offer(Mono::ZERO, link, &message, &mut Vec::new());
+    let mut now = Mono::ZERO;
+    for expects_links in [true, false] {
+        for _ in 0..30 {
+            all.on_refusal(now, &neighbors, link, &message.id);
+            now += SECOND;
+            if expects_links {
+                all.restart_waits(now);
+            }
+            all.on_timeout(now, &neighbors, &|_| false, false, &mut Vec::new());
+        }
+        assert_eq!(all.has(&message.id), expects_links);
+    }
+}

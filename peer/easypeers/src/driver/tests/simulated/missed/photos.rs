@@ -240,3 +240,46 @@ fn a_busy_author_does_not_push_out_the_photo_of_a_quiet_one() {
         assert!(!chloe.received("files").is_empty());
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn replaced_pictures_do_not_push_out_the_photos_of_their_author() {
+    over_webrtc(async |room| {
+        room.bits_per_second.store(1_000_000_000, Relaxed);
+        let [anna, ben] = room.fill().await;
+        ben.go_away();
+        sleep(seconds(15)).await;
+        anna.say(&photo(1)).await;
+        for _ in 0..18 {
+            let (picture, latest) = (photo(4), ChannelOptions::latest("picture"));
+            anna.try_send("screen", &picture, latest).await.unwrap();
+            sleep(seconds(2)).await;
+        }
+        ben.come_back();
+        sleep(seconds(10)).await;
+        assert_eq!((ben.received("chat").len(), ben.has_lagged()), (1, false));
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn two_authors_that_close_together_do_not_wait_for_a_newcomer_to_fetch_their_photos() {
+    on_both_transports(None, async |room| {
+        let authors: [Person; 2] = room.fill().await;
+        for _ in 0..12 {
+            join_all(authors.iter().map(|author| author.say("line"))).await;
+            join_all(
+                authors
+                    .iter()
+                    .map(async |author| author.say(&"x".repeat(20_000)).await),
+            )
+            .await;
+        }
+        sleep(ms(500)).await;
+        let _newcomer = room.join(2).await;
+        sleep(ms(500)).await;
+        let began = Instant::now();
+        join_all(authors.iter().map(Person::close)).await;
+        assert!(began.elapsed() < seconds(8), "{:?}", began.elapsed());
+    });
+}
