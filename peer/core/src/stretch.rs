@@ -183,7 +183,7 @@ pub(crate) struct Stretch {
 
 impl Stretch {
     /// The number of members, by the list or by the trackers' count. The count can be inflated, so
-    /// this is only for rules that apply while this peer is overloaded, or that delay little.
+    /// this is only for rules that apply while this peer is overloaded, or that delay nothing.
     pub(crate) fn room_size(self) -> u32 {
         self.listed.max(self.counted.min(MAX_MEMBERS) as u32)
     }

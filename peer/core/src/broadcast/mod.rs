@@ -164,6 +164,8 @@ pub struct Broadcast {
     pub(crate) expects_return: bool,
     /// The authors that have vanished without a crash while we lacked some of their messages.
     frozen: Vec<PeerId>,
+    /// The length of the member list, which includes us.
+    pub(crate) listed: usize,
     /// The room is known to have no other member.
     pub(crate) is_alone: bool,
     /// We have said goodbye, and these links have not confirmed that yet.
@@ -203,6 +205,7 @@ impl Broadcast {
             outage_ms: 0,
             expects_return: false,
             frozen: Vec::new(),
+            listed: 0,
             is_alone: false,
             is_leaving: false,
             unanswered: Vec::new(),
@@ -273,7 +276,7 @@ impl Broadcast {
         self.spare_trackers(now, neighbors);
         self.tell_due(clocks, now);
         if self.expects_links(now, neighbors) {
-            self.large.restart_waits(now);
+            self.large.await_links(now);
         }
         let is_current = |message: &Signed| self.logs.is_current(message);
         (self.large).on_timeout(now, neighbors, &is_current, self.is_alone, &mut self.out);
@@ -282,7 +285,7 @@ impl Broadcast {
     /// Whether we have just returned, and may yet link to a member that has what our first
     /// neighbours lack.
     fn expects_links(&self, now: Mono, neighbors: &Neighbors) -> bool {
-        let most = neighbors.max_peers().min(self.traffic.room_size as usize);
+        let most = neighbors.max_peers().min(self.listed);
         now < self.relinks_until + LATE_LINK_TIME
             && (1..most.saturating_sub(1)).contains(&self.outlets.len())
     }
@@ -290,7 +293,7 @@ impl Broadcast {
     /// Starts every wait for a message again, because nothing could arrive while we were paused.
     fn on_wake(&mut self, now: Mono) {
         self.inbox.merge(now, now + WAKING_TIME, None);
-        self.large.restart_waits(now);
+        self.large.on_wake(now);
         for log in self.logs.by_id.values_mut() {
             log.stuck_since = log.stuck_since.and(Some(now));
         }

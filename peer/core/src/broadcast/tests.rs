@@ -779,7 +779,7 @@ fn our_own_beacon_does_not_end_the_flooding_of_a_large_room() {
 #[test]
 fn a_loss_is_reported_only_when_no_further_link_is_expected() {
     let mut member = Member::new(2, 19);
-    member.broadcast.set_room_size(6);
+    member.broadcast.listed = 6;
     let said: Vec<_> = (1..=3).map(|number| member.message(1, 1, number)).collect();
     for link in member.links.clone() {
         let mut tail = position(said[2].log.unwrap(), 3);

@@ -174,9 +174,10 @@ impl Mesh {
         }
     }
 
-    /// Sets whether the application's list has room for all members. If not, it also gets the
-    /// values of authors that it does not list.
-    pub(crate) const fn set_lists_everybody(&mut self, lists_everybody: bool) {
+    /// Sets the length of the member list, and whether it has room for all members. If not, the
+    /// application also gets the values of authors that it does not list.
+    pub(crate) const fn set_list(&mut self, listed: usize, lists_everybody: bool) {
+        self.broadcast.listed = listed;
         self.broadcast.set_lists_everybody(lists_everybody);
     }
 

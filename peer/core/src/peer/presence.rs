@@ -91,9 +91,9 @@ impl Peer {
     }
 
     pub(super) fn advance_presence(&mut self) {
-        self.mesh.set_lists_everybody(!self.members.is_partial());
-        // A frozen author keeps its socket, so the tracker would count more members than we list.
         let listed = self.members.digest().count as usize;
+        self.mesh.set_list(listed, !self.members.is_partial());
+        // A frozen author keeps its socket, so the tracker would count more members than we list.
         if (self.room.election.count.others).is_some_and(|others| others < listed) {
             self.mesh.expect_no_author_back();
         }

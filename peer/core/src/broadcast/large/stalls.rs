@@ -176,11 +176,17 @@ impl LargeMessages {
         }
     }
 
-    /// Keeps the downloads from being given up for the time until now, in which we have been paused
-    /// or short of links.
-    pub(in crate::broadcast) fn restart_waits(&mut self, now: Mono) {
+    /// Keeps the downloads from being given up now, because further links are expected.
+    pub(in crate::broadcast) fn await_links(&mut self, now: Mono) {
         for held in self.held.incomplete.values_mut() {
             held.timeouts = held.timeouts.min(TIMEOUTS_UNTIL_SEARCH);
+            held.searched_at = held.searched_at.map(|at| at.max(now));
+        }
+    }
+
+    /// Notes that we have paused, which is no stall of any download.
+    pub(in crate::broadcast) fn on_wake(&mut self, now: Mono) {
+        for held in self.held.incomplete.values_mut() {
             held.note_progress_of_author(now);
         }
     }

@@ -703,7 +703,7 @@ fn refusals_do_not_end_a_download_while_further_links_are_expected() {
             all.on_refusal(now, &neighbors, link, &message.id);
             now += SECOND;
             if expects_links {
-                all.restart_waits(now);
+                all.await_links(now);
             }
             all.on_timeout(now, &neighbors, &|_| false, false, &mut Vec::new());
         }
