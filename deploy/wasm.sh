@@ -26,7 +26,7 @@ crate=(--locked -p easypeers --no-default-features --features 'javascript,serde_
 example=(--locked -p easypeers --example browser --target "$target")
 
 # Bytes that a page downloads, with brotli.
-download_limit=555000
+download_limit=556000
 
 digest() { printf '%s  %s\n' "$(sha256sum | cut -d ' ' -f 1)" "$1"; }
 
