@@ -81,6 +81,10 @@ pub(crate) fn random<const N: usize>() -> [u8; N] {
     if let Some(process) = crate::simulation::Process::current() {
         return process.random();
     }
+    #[cfg(all(test, not(target_family = "wasm")))]
+    if let Some(bytes) = crate::simulation::chance::random() {
+        return bytes;
+    }
     secret()
 }
 

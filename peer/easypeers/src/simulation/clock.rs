@@ -21,6 +21,8 @@ pub(super) fn start(wall_ms: u64) {
     if STARTED.with_borrow(Weak::upgrade).is_none() {
         let started = Arc::new((Instant::now(), wall_ms));
         LAST_WRITE_MS.set(0);
+        #[cfg(test)]
+        super::chance::restart();
         STARTED.set(Arc::downgrade(&started));
         tokio::spawn(async move {
             let _started = started;

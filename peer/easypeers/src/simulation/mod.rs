@@ -9,7 +9,8 @@
 //! - `tracker` is a minimal tracker that a test can make attack its peers, and `store` holds its
 //!   documents. `real_tracker` runs the real tracker, with all its limits.
 //! - `process` groups the tasks of one peer, which a test can suspend or kill.
-//! - `clock` is a wall clock that follows paused time.
+//! - `clock` is a wall clock that follows paused time, and `chance` seeds the peers that have no
+//!   process.
 //! - `test_network` is what the feature `testing` offers to applications.
 //!
 //! The same seed always gives the same run. Each simulated process has a seeded generator behind
@@ -31,6 +32,8 @@
     reason = "this is test code, where a panic fails the test"
 )]
 
+#[cfg(test)]
+pub(crate) mod chance;
 mod clock;
 #[cfg(test)]
 pub(crate) mod direct;

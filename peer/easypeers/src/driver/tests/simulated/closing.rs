@@ -152,7 +152,7 @@ async fn close_a_busy_service(seed: u64) {
 
 #[tokio::test(start_paused = true)]
 async fn whatever_a_busy_service_has_confirmed_is_stored_whenever_it_closes() {
-    let first = std::env::var("TEST_SEED").map_or(1, |seed| seed.parse::<u64>().unwrap());
+    let first = crate::simulation::chance::test_seed();
     for seed in first..first + 6 {
         Box::pin(close_a_busy_service(seed)).await;
     }

@@ -150,8 +150,8 @@ async fn the_host_declares_one_winner_whom_no_stale_member_replaces() {
 
 #[tokio::test(start_paused = true)]
 async fn every_update_counts_once_through_outages_and_splits() {
-    let first = std::env::var("TEST_SEED").map_or(1, |seed| seed.parse::<u32>().unwrap());
-    for seed in (0..4).map(|case| u64::from(first) * 1000 + case) {
+    let first = crate::simulation::chance::test_seed();
+    for seed in (0..4).map(|case| first * 1000 + case) {
         let (mut rng, tracker) = (Random::seed_from_u64(seed), Tracker::start());
         let players = room(&tracker, 4, seed % 2 == 0).await;
         let mut count = 0;
