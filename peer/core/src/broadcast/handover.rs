@@ -305,8 +305,8 @@ impl Handover {
         }
     }
 
-    /// Restarts every wait, because we have lost our last link or got our first.
-    pub(super) const fn on_relink(&mut self, now: Mono) {
+    /// Restarts every wait, because we have lost our last link, got our first, or slept.
+    pub(crate) const fn on_relink(&mut self, now: Mono) {
         (self.confirmed, self.fetched, self.relinked) = (now, now, now);
     }
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::place::LogId;
-use easypeers_proto::wire::frame::{Chunk, ChunkRequest, Way};
+use easypeers_proto::wire::frame::{Chunk, Way};
 
 use super::inbox::Delivery;
 use super::log::{Entry, Remote, weight};
 use super::strangers::Context;
-use super::{Arrival, Broadcast, Headline, Output, Refusal, our_time, send};
+use super::{Arrival, Broadcast, Headline, Output, Refusal, our_time};
 use crate::count::add;
 use crate::message::{HOP_LIMIT, LinkId, Signed};
 use crate::neighbors::{CLOCK_TOLERANCE_MS, Link, Neighbors, Penalty};
@@ -346,14 +346,6 @@ impl Broadcast {
             let is_offer = message.kind == Kind::Manifest
                 && !message.way.is_fetched
                 && neighbors.is_run_of(link, message.origin, message.epoch);
-            // Our report that we have all pieces may have been lost with an earlier link.
-            if is_offer && self.large.is_complete(&message.id) {
-                let report = ChunkRequest {
-                    message: message.id,
-                    indices: Vec::new(),
-                };
-                return self.out.push(send(link, report));
-            }
             // The author asks us to keep a large value for members that are away.
             if is_offer
                 && let Some(entry) =

@@ -388,6 +388,9 @@ impl Broadcast {
             self.relinks_until = now + RELINK_TIME;
             self.handover.on_relink(now);
         }
+        if let Some(peer) = neighbors.up_peer(link) {
+            self.large.on_link(now, link, peer, &mut self.out);
+        }
         self.add_outlet(clocks, neighbors, link);
         self.review_all(clocks, neighbors);
     }

@@ -67,14 +67,19 @@ impl Former {
         }
     }
 
-    /// Keeps a verified record that a neighbour has introduced, unless we have a newer one.
-    pub(super) fn on_introduced(&mut self, now: Mono, record: &Arc<Record>) {
+    /// Keeps a verified record, unless we have it or a newer one.
+    pub(crate) fn keep(&mut self, now: Mono, record: &Arc<Record>) {
         if self
             .get(record.address())
             .is_none_or(|known| known.incarnation() < record.incarnation())
         {
             self.add(now, record, false);
         }
+    }
+
+    /// Keeps a verified record that a neighbour has introduced.
+    pub(super) fn on_introduced(&mut self, now: Mono, record: &Arc<Record>) {
+        self.keep(now, record);
         if let Some(entry) = self.0.get_mut(&record.address()) {
             entry.is_introduced = true;
         }

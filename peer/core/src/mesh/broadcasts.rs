@@ -52,6 +52,11 @@ impl Mesh {
         self.route_broadcasts(now);
     }
 
+    /// Starts the wait for each confirmation again, because none could arrive while we slept.
+    pub(crate) const fn restart_confirmations(&mut self, now: Mono) {
+        self.broadcast.handover.on_relink(now);
+    }
+
     /// Notes that this peer has paused, so that the broadcasts of that time are put into order.
     pub(crate) fn expect_missed_broadcasts(&mut self, now: Now) {
         self.broadcast_input(now, Input::Woke);

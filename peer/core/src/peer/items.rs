@@ -87,13 +87,18 @@ impl Peer {
         absent.any(|member| self.members.get(member).is_none())
     }
 
-    /// Sends the record of an author that is no longer listed, ahead of its messages. The neighbour
-    /// needs it to know the author's user, and whether it may write.
+    /// Sends the record of an author that the neighbour may not list, ahead of its messages. The
+    /// neighbour needs it to know the author's user, and whether it may write.
     pub(super) fn introduce_author(&mut self, links: &[LinkId], author: PeerId) {
+        if let Some(record) = self.members.get(author).cloned() {
+            // A newcomer does not list a member that is suspected.
+            if !self.members.suspects(author) {
+                return;
+            }
+            self.members.former.keep(self.now.mono, &record);
+        }
         for &link in links {
-            if self.members.get(author).is_none()
-                && let Some(frame) = self.members.former.introduce(link, author)
-            {
+            if let Some(frame) = self.members.former.introduce(link, author) {
                 self.send(
                     vec![link],
                     Outgoing::Frame(frame.into()),

@@ -57,6 +57,7 @@ impl Peer {
         self.members.void_all_hints();
         if !matches!(pause, Pause::Stall(length) if length < deadlines::SLEEP) {
             self.members.on_wake(now);
+            self.mesh.restart_confirmations(now);
         }
         let (since_ms, is_long) = match pause {
             Pause::Stall(length) => return self.check_self(Cause::Stall, length),

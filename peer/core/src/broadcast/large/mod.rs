@@ -181,7 +181,8 @@ impl LargeMessages {
             held.lacking.remove(&link);
             if held.sources.front() == Some(&link) {
                 held.cancel_requests();
-                held.due = now;
+                // The next source may be waiting for us, so its first timeout starts a search.
+                (held.due, held.timeouts) = (now, held.timeouts.max(1));
             }
             held.sources.retain(|source| *source != link);
         }
@@ -365,10 +366,6 @@ impl LargeMessages {
     pub(super) fn has(&self, id: &MessageId) -> bool {
         let is_same = |held: &LargeMessage| held.message.id == *id;
         self.held.get(id).is_some() || self.queue.waiting.iter().any(is_same)
-    }
-
-    pub(super) fn is_complete(&self, id: &MessageId) -> bool {
-        self.held.complete.contains_key(id)
     }
 
     /// This message for the application, if it is complete.

@@ -15,7 +15,7 @@ use easypeers_proto::{MessageId, PeerId};
 use super::LargeMessages;
 use super::message::{LargeMessage, PIECE_TIMEOUT, Piece};
 use super::reader::Reader;
-use crate::broadcast::Output;
+use crate::broadcast::{Output, send};
 use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::{Link, Neighbors};
 use crate::time::Mono;
@@ -173,6 +173,29 @@ impl LargeMessages {
         for held in self.held.incomplete.values_mut() {
             held.orphan_patience
                 .take_if(|_| held.message.origin == author);
+        }
+    }
+
+    /// Moves the stalled downloads of an author's messages to this new link to that author, and
+    /// reports the complete ones, because the author may be waiting to hear of them.
+    pub(in crate::broadcast) fn on_link(
+        &mut self,
+        now: Mono,
+        link: LinkId,
+        author: PeerId,
+        out: &mut Vec<Output>,
+    ) {
+        for held in self.held.incomplete.values_mut() {
+            if held.message.origin == author && held.timeouts > 0 {
+                held.prefer_source(link);
+            }
+        }
+        self.request_pieces(now, link, author, out);
+        for (&message, held) in self.held.complete.iter() {
+            if held.message.origin == author && !held.is_replaced {
+                let indices = Vec::new();
+                out.push(send(link, ChunkRequest { message, indices }));
+            }
         }
     }
 

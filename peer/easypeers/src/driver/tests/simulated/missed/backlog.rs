@@ -46,6 +46,25 @@ fn one_neighbour_supplies_all_that_it_keeps_at_once_and_the_authors_leave_follow
 
 #[test]
 #[ignore = "slow"]
+fn the_leave_follows_the_missed_photo_of_an_author_that_closes_during_a_freeze() {
+    for (frozen_s, is_offline) in [(4, false), (20, false), (4, true), (20, true)] {
+        on_both_transports(None, async |room| {
+            let [anna, ben, _chloe] = room.fill().await;
+            ben.process.set_stopped(true);
+            ben.host.set_down(is_offline);
+            talk(&anna, 2, 60_000, ms(10)).await;
+            anna.close().await;
+            sleep(seconds(frozen_s)).await;
+            ben.come_back();
+            sleep(seconds(30)).await;
+            let case = format!("{frozen_s} s, offline: {is_offline}");
+            assert_eq!(story(&ben, &anna), lines_then_leave(2), "{case}");
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn on_a_slow_line_the_leave_waits_for_as_long_as_its_authors_lines_keep_coming() {
     on_both_transports(None, async |room| {
         let [_chloe, anna] = room.fill().await;

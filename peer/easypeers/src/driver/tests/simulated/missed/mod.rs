@@ -498,6 +498,30 @@ fn a_viewers_line_stays_a_viewers_after_its_author_has_become_a_writer() {
 
 #[test]
 #[ignore = "slow"]
+fn a_newcomer_learns_that_a_line_is_a_writers_while_its_author_is_frozen() {
+    for frozen_s in [2, 6, 8, 10, 12, 20] {
+        on_both_transports(None, async |room| {
+            let key = crate::Easypeers::new_key();
+            let with_key = |options: &mut Options| {
+                (options.key, options.history) = (Some(key.clone()), seconds(200));
+            };
+            let _ben = room.start(1, 0, with_key).await;
+            let anna = room.start(0, 0, with_key).await;
+            sleep(seconds(10)).await;
+            anna.say("line").await;
+            sleep(seconds(1)).await;
+            anna.sleep();
+            sleep(seconds(frozen_s)).await;
+            let chloe = room.start(2, 0, with_key).await;
+            sleep(seconds(15)).await;
+            let roles = Vec::from_iter(chloe.received("chat").iter().map(|line| line.can_write));
+            assert_eq!(roles, [true], "after {frozen_s} s");
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_member_that_closes_and_restarts_with_a_slower_clock_is_listed_at_once() {
     on_both_transports(None, async |room| {
         let ben = room.join(0).await;

@@ -6,10 +6,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
+use super::super::workloads::backend::Backend;
 use super::super::{ms, seconds, until};
-use super::photo;
 use super::room::{Person, Room, on_both_transports, over_webrtc};
-use crate::ChannelOptions;
+use super::{LONG_PASSES, photo};
+use crate::{ChannelOptions, User};
 
 #[test]
 #[ignore = "slow"]
@@ -118,9 +119,7 @@ fn all_survivors_get_the_same_photos_of_authors_that_flush_and_are_killed() {
             for text in [photo(1), photo(1), "after".to_owned()] {
                 author.say(&text).await;
             }
-            let peer = author.peer.clone();
-            let flush = author.process.run(async move { peer.flush().await });
-            flush.await.unwrap();
+            author.flush().await.unwrap();
             author.go_away();
         };
         join_all(authors.iter().map(send_and_crash)).await;
@@ -147,9 +146,7 @@ async fn outrun(room: &Room, bits_per_second: u32) -> (bool, Duration) {
     let began = Instant::now();
     for _ in 0..24 {
         anna.say(&photo(5)).await;
-        let peer = anna.peer.clone();
-        let flush = anna.process.run(async move { peer.flush().await });
-        flush.await.unwrap();
+        anna.flush().await.unwrap();
     }
     let sending = began.elapsed();
     anna.say("end").await;
@@ -281,5 +278,68 @@ fn two_authors_that_close_together_do_not_wait_for_a_newcomer_to_fetch_their_pho
         let began = Instant::now();
         join_all(authors.iter().map(Person::close)).await;
         assert!(began.elapsed() < seconds(8), "{:?}", began.elapsed());
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn photos_that_are_under_way_at_their_authors_change_of_role_follow_its_return_at_once() {
+    for (head_start_ms, backend_ms) in [(0, 50), (20, 50), (50, 1000), (100, 50), (100, 5000)] {
+        on_both_transports(LONG_PASSES, async |room| {
+            let [anna, ben, chloe] = room.fill().await;
+            let (backend, user) = (room.backend.as_ref().unwrap(), anna.peer.me().user);
+            backend.latency_ms.store(backend_ms, Relaxed);
+            for _ in 0..5 {
+                anna.say(&"x".repeat(100_000)).await;
+            }
+            sleep(ms(head_start_ms)).await;
+            let removal = Backend::removal(user.as_ref().map(User::id).unwrap());
+            room.tracker.post("/easypeers/removals", &removal).await;
+            until("the removal", || anna.peer.peers().is_empty()).await;
+            until("the return", || anna.peer.peers().len() == 2).await;
+            let have_all = || [&ben, &chloe].map(|reader| reader.received("chat").len()) == [5; 2];
+            let time = until("the photos", have_all).await;
+            assert!(time < seconds(1), "{time:?} {head_start_ms} {backend_ms}");
+            anna.flush().await.unwrap();
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_author_learns_of_the_photos_that_a_reader_has_finished_while_they_had_no_link() {
+    for lead_ms in (10..90).step_by(10) {
+        on_both_transports(LONG_PASSES, async |room| {
+            let [anna, _ben] = room.fill().await;
+            let (picture, latest) = ("x".repeat(20_000), ChannelOptions::latest("picture"));
+            anna.try_send("screen", &picture, latest).await.unwrap();
+            anna.say(&picture).await;
+            sleep(ms(lead_ms)).await;
+            anna.go_away();
+            sleep(seconds(20)).await;
+            anna.come_back();
+            let flushed = anna.flush().await;
+            assert!(flushed.is_ok(), "{flushed:?} with a lead of {lead_ms} ms");
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn authors_of_photos_that_close_one_after_the_other_do_not_wait_for_the_member_that_stays() {
+    on_both_transports(None, async |room| {
+        let people: [Person; 12] = room.fill().await;
+        let send_and_close = async |(author, turn): (&Person, u32)| {
+            author.say(&photo(1)).await;
+            author.flush().await.unwrap();
+            sleep(ms(300) * turn).await;
+            let began = Instant::now();
+            author.close().await;
+            began.elapsed()
+        };
+        let times = join_all(people[1..].iter().zip(0..).map(send_and_close)).await;
+        assert!(times.iter().all(|time| *time < seconds(12)), "{times:?}");
+        let got = (people[0].received("chat").len(), people[0].has_lagged());
+        assert_eq!(got, (11, false));
     });
 }

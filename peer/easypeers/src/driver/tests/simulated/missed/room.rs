@@ -204,6 +204,11 @@ impl Person {
         self.process.set_stopped(false);
     }
 
+    pub(super) async fn flush(&self) -> Result<(), crate::SendError> {
+        let peer = self.peer.clone();
+        self.process.run(async move { peer.flush().await }).await
+    }
+
     pub(super) async fn close(&self) {
         self.process.run(self.peer.close()).await;
     }
