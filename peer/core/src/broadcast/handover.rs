@@ -205,11 +205,12 @@ impl Handover {
 
     /// Starts tracking a message whose author has left, because we are leaving too and may have the
     /// only copy.
-    pub(super) fn adopt(&mut self, now: Mono, message: &Arc<Signed>) {
+    pub(super) fn adopt(&mut self, now: Mono, age: Duration, message: &Arc<Signed>) {
         if self.tracked.len() < MAX_TRACKED_MESSAGES {
             self.add(now, message, true);
             if let Some(added) = self.tracked.back_mut() {
                 (added.is_orphan, added.is_received) = (true, true);
+                added.published = now.saturating_sub(age);
             }
         }
     }

@@ -243,7 +243,8 @@ impl Broadcast {
         self.is_leaving = true;
         self.reveal_if_needed(clocks.mono);
         let mut adopted = Vec::new();
-        for (id, log) in self.logs.by_id.iter() {
+        // Nobody fetches the current values of a member that has left.
+        for (id, log) in self.logs.by_id.iter().filter(|(id, _)| !id.is_latest()) {
             if log
                 .author
                 .is_some_and(|author| author != neighbors.me() && has_left(author))
@@ -255,7 +256,9 @@ impl Broadcast {
                         && (!entry.message.is_manifest()
                             || self.large.is_only_here(&entry.message.id))
                 }) {
-                    self.handover.adopt(clocks.mono, &entry.message);
+                    let age_ms = clocks.wall_ms.saturating_sub(entry.way.born_ms);
+                    let age = Duration::from_millis(age_ms);
+                    self.handover.adopt(clocks.mono, age, &entry.message);
                 }
             }
         }

@@ -122,3 +122,31 @@ fn after_an_overflow_closing_does_not_wait_once_the_reader_has_the_newest_line()
         assert!(began.elapsed() < seconds(2), "{:?}", began.elapsed());
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn closing_does_not_wait_for_a_newcomer_to_fetch_what_a_former_member_has_sent() {
+    for (lines, bytes, has_cursor) in [(1, 10, true), (20, 10, false), (1, 60_000, false)] {
+        on_both_transports(None, async |room| {
+            let [anna, ben] = room.fill().await;
+            talk(&anna, lines, bytes, ms(10)).await;
+            if has_cursor {
+                let latest = crate::ChannelOptions::latest("cursor");
+                anna.try_send("cursors", "here", latest).await.unwrap();
+            }
+            sleep(seconds(2)).await;
+            let early = if has_cursor {
+                None
+            } else {
+                Some(room.join(3).await)
+            };
+            anna.close().await;
+            let _newcomers = (early, room.join(2).await);
+            sleep(seconds(3)).await;
+            let began = Instant::now();
+            ben.close().await;
+            let time = began.elapsed();
+            assert!(time < seconds(1), "{time:?} after {lines} of {bytes} bytes");
+        });
+    }
+}
