@@ -203,6 +203,10 @@ impl Election {
                 .has_passed(now, uncounted? + deadlines::TRACKER_OUTAGE))
             .then_some(Action::Resynchronize(ResyncReason::TrackersLost));
         };
+        // A member that has said goodbye cannot enter again.
+        if facts.has_left {
+            return None;
+        }
         // A member that is not in waits for a link, starting with its first count. When the wait is
         // over, it asks the trackers once more, and enters alone when they answer.
         let (end, is_confirming) = (now + deadlines::RESYNC + relinking, false);
