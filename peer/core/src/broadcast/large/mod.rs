@@ -324,11 +324,12 @@ impl LargeMessages {
         bytes == 0 || bytes.saturating_add(size) <= MAX_BYTES_PER_AUTHOR
     }
 
-    /// Whether we have the complete message, and it has readers, but none of them has fetched all
-    /// of it yet.
+    /// Whether we have the complete message straight from its author, and it has readers, but none
+    /// of them has fetched all of it yet.
     pub(super) fn is_only_here(&self, id: &MessageId) -> bool {
-        (self.held.complete.get(id))
-            .is_some_and(|held| !held.is_confirmed && !held.readers.is_empty())
+        (self.held.complete.get(id)).is_some_and(|held| {
+            held.way.hops <= 1 && !held.is_confirmed && !held.readers.is_empty()
+        })
     }
 
     /// Whether no reader is fetching this message, and the neighbour on this link is none yet.

@@ -9,8 +9,8 @@ mod room;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use futures_util::future::join;
-use tokio::time::{sleep, sleep_until};
+use futures_util::future::{join, join_all};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use self::room::{Person, Room, on_both_transports};
 use super::workloads::backend::Backend;
@@ -251,7 +251,7 @@ fn photos_that_were_sent_in_an_empty_room_do_not_delay_the_next_one() {
         }
         sleep(seconds(1)).await;
         let ben = room.join(1).await;
-        let began = tokio::time::Instant::now();
+        let began = Instant::now();
         anna.send("photos", &photo(2)).await;
         assert!(began.elapsed() <= ms(300), "{:?}", began.elapsed());
         sleep(seconds(10)).await;
@@ -277,6 +277,23 @@ fn a_line_that_was_sent_while_its_author_was_blocked_stays_muted() {
             anna.say("heard").await;
             sleep(seconds(2)).await;
             ben.assert_chat(&["heard"]);
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_member_can_close_at_any_time_after_it_has_blocked_the_only_other_one() {
+    for wait_s in (0..24).step_by(2) {
+        on_both_transports(None, async |room| {
+            let [ben, anna] = room.fill().await;
+            ben.say("line").await;
+            sleep(ms(300)).await;
+            anna.peer.block(ben.peer.address());
+            sleep(seconds(wait_s)).await;
+            let began = Instant::now();
+            anna.close().await;
+            assert!(began.elapsed() < seconds(6), "after {wait_s} s");
         });
     }
 }
@@ -594,4 +611,35 @@ fn the_lines_of_many_visitors_reach_an_absent_member_although_their_last_witness
             ben.assert_chat(&lines);
         });
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn short_visitors_with_history_close_promptly() {
+    on_both_transports(None, async |room| {
+        let members: [Person; 3] = room.fill().await;
+        let come_and_go = async |first: u8| {
+            let mut times = Vec::new();
+            for number in first..first + 15 {
+                let with_history = |options: &mut Options| options.history = seconds(300);
+                let visitor = room.start(number, 0, with_history).await;
+                visitor.process.run(visitor.peer.ready()).await.unwrap();
+                let bytes = if number % 5 == 0 { 30_000 } else { 50 };
+                visitor.say(&"x".repeat(bytes)).await;
+                let began = Instant::now();
+                visitor.close().await;
+                times.push(began.elapsed());
+            }
+            times
+        };
+        let times = join_all([10, 50, 90].map(come_and_go)).await.concat();
+        assert!(times.iter().all(|time| *time < seconds(3)), "{times:?}");
+        sleep(RETURN_TIME).await;
+        for member in members {
+            assert_eq!(
+                (member.read("chat").len(), member.has_lagged()),
+                (45, false)
+            );
+        }
+    });
 }
