@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::{ms, seconds, until};
 use super::room::{Person, on_both_transports};
-use super::{RETURN_TIME, bring_back};
+use super::{LONG_PASSES, RETURN_TIME, bring_back};
 
 /// Says `count` numbered lines of this many bytes, with a pause after each.
 async fn talk(author: &Person, count: usize, bytes: usize, pause: Duration) {
@@ -46,20 +46,23 @@ fn one_neighbour_supplies_all_that_it_keeps_at_once_and_the_authors_leave_follow
 
 #[test]
 #[ignore = "slow"]
-fn the_leave_follows_the_missed_photo_of_an_author_that_closes_during_a_freeze() {
-    for (frozen_s, is_offline) in [(4, false), (20, false), (4, true), (20, true)] {
-        on_both_transports(None, async |room| {
-            let [anna, ben, _chloe] = room.fill().await;
-            ben.process.set_stopped(true);
-            ben.host.set_down(is_offline);
-            talk(&anna, 2, 60_000, ms(10)).await;
-            anna.close().await;
-            sleep(seconds(frozen_s)).await;
-            ben.come_back();
-            sleep(seconds(30)).await;
-            let case = format!("{frozen_s} s, offline: {is_offline}");
-            assert_eq!(story(&ben, &anna), lines_then_leave(2), "{case}");
-        });
+fn the_leave_follows_the_missed_photos_of_an_author_that_closes_during_a_freeze() {
+    for (before_s, after_s) in [(0, 4), (0, 20), (11, 2)] {
+        for is_offline in [false, true] {
+            on_both_transports(LONG_PASSES, async |room| {
+                let [anna, ben, _chloe] = room.fill().await;
+                ben.process.set_stopped(true);
+                ben.host.set_down(is_offline);
+                sleep(seconds(before_s)).await;
+                talk(&anna, 6, 60_000, ms(10)).await;
+                anna.close().await;
+                sleep(seconds(after_s)).await;
+                ben.come_back();
+                sleep(seconds(30)).await;
+                let case = format!("{before_s} s, {after_s} s, offline: {is_offline}");
+                assert_eq!(story(&ben, &anna), lines_then_leave(6), "{case}");
+            });
+        }
     }
 }
 
