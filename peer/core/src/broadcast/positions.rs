@@ -165,7 +165,7 @@ impl Broadcast {
             false => TURN.max(self.traffic.sparing_turn()),
         };
         // The waiting links got their turns while the room was much quieter.
-        if self.last_turn > now + turn * (2 * self.outlets.len() as u32) {
+        if self.last_turn > now + turn * 2 * self.outlets.len() as u32 {
             self.hurry_positions(now, turn);
         }
         let Some(log) = self.logs.get_mut(id) else {
