@@ -68,6 +68,8 @@ pub struct Run {
     /// In a goodbye, the numbers of the last ordered broadcast and of the last latest one, if they
     /// are recent. Otherwise 0.
     pub log_ends: [u64; 2],
+    /// In a goodbye, whether a large broadcast of this run has not reached any member completely.
+    pub is_cut_short: bool,
 }
 
 /// What a member says in a record.
@@ -191,7 +193,8 @@ impl Record {
                 | u8::from(self.has_proof()) << 1
                 | u8::from(self.pass.is_some()) << 2
                 | u8::from(self.seniority.is_in) << 3
-                | u8::from(self.seniority.can_host) << 4,
+                | u8::from(self.seniority.can_host) << 4
+                | u8::from(self.run.is_cut_short) << 5,
         );
         for text in [&self.name, &self.profile] {
             varint::write(text.len() as u64, out);
@@ -214,12 +217,14 @@ impl Record {
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let keys = PublicKeys::new(reader.array()?);
         let (incarnation, entered_ms) = (reader.u64()?, reader.u64()?);
-        let run = Run {
-            epoch: reader.u64()?,
-            log_ends: [reader.u64()?, reader.u64()?],
-        };
-        let flags @ 0..32 = reader.u8()? else {
+        let (epoch, log_ends) = (reader.u64()?, [reader.u64()?, reader.u64()?]);
+        let flags @ 0..64 = reader.u8()? else {
             return Err(ReadError::Number);
+        };
+        let run = Run {
+            epoch,
+            log_ends,
+            is_cut_short: flags & 32 != 0,
         };
         Ok(Self {
             address: keys.address(),

@@ -143,12 +143,10 @@ impl Handover {
         })
     }
 
-    /// The manifests of the large values on channels that no member has received.
-    pub(super) fn unreceived_large_values(&self) -> impl Iterator<Item = &Arc<Signed>> {
-        let unreceived =
-            (self.unvouched()).filter(|tracked| !tracked.is_received && !tracked.is_plain());
-        (unreceived.map(|tracked| &tracked.message))
-            .filter(|message| message.is_manifest() && message.is_ordered())
+    /// The manifests of the large messages that no member has received.
+    pub(crate) fn unreceived_large(&self) -> impl Iterator<Item = &Arc<Signed>> {
+        let unreceived = (self.unvouched()).filter(|tracked| !tracked.is_received);
+        (unreceived.map(|tracked| &tracked.message)).filter(|message| message.is_manifest())
     }
 
     /// Stops waiting for the messages that some member has received. Call this when nobody stays in

@@ -598,10 +598,11 @@ impl Broadcast {
             manifest.log == Some(id)
                 && log.is_some_and(|log| log.keeps(manifest.sequence) && !log.is_replaced(manifest))
         };
+        let is_held =
+            self.inbox.holds(id) || (id.is_latest() && self.large.downloads().any(is_current));
         log.map_or(0, |log| log.have.max(log.excused)) < end
-            || self.inbox.holds(id)
             || self.is_catching_up(id)
-            || (id.is_latest() && self.large.downloads().any(is_current))
+            || (is_held && !self.large.has_searched_in_vain(id))
     }
 
     /// Whether we are fetching or merging messages that we have missed of this ordered log.

@@ -189,7 +189,8 @@ impl Broadcast {
     /// Pushes the manifests of our large values that nobody is fetching to a neighbour that has
     /// come later. It then downloads them for the members that are away.
     fn offer_stranded(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
-        for message in self.handover.unreceived_large_values() {
+        let large = self.handover.unreceived_large();
+        for message in large.filter(|message| message.is_ordered() && message.lane != Lane::PLAIN) {
             let remote = (message.log).and_then(|id| self.logs.get(id)?.remotes.get(&link));
             if remote.is_some_and(|remote| remote.have >= message.sequence)
                 && self.large.is_stranded(now, &message.id, link)

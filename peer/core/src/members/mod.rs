@@ -150,8 +150,8 @@ fn prefix(address: PeerId) -> [u8; 4] {
 #[derive(Debug)]
 pub struct Members {
     pub(crate) former: former::Former,
-    /// Where our logs end, for our goodbye.
-    pub(crate) log_ends: [u64; 2],
+    /// How our run ends, for our goodbye. Its epoch is not used.
+    pub(crate) ending: Run,
     identity: Arc<Identity>,
     topic: InfoHash,
     /// Our latest record.
@@ -218,7 +218,7 @@ impl Members {
                 Claims {
                     run: Run {
                         epoch,
-                        log_ends: [0; 2],
+                        ..Run::default()
                     },
                     ..Claims::new(now.wall_ms, Some((name, profile)))
                 },
@@ -237,7 +237,7 @@ impl Members {
             outdated: None,
             may_sign_at: Mono::ZERO,
             former: former::Former::default(),
-            log_ends: [0; 2],
+            ending: Run::default(),
             list: List::default(),
             is_partial: false,
             has_forgotten: false,
@@ -686,8 +686,8 @@ impl Members {
                 can_host: self.can_host,
             },
             run: Run {
-                log_ends: self.log_ends,
-                ..self.own.run()
+                epoch: self.own.run().epoch,
+                ..self.ending
             },
             proof: self.proof,
             pass: self.pass.clone(),

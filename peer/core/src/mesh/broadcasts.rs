@@ -108,6 +108,11 @@ impl Mesh {
         self.broadcast.handover.received().collect()
     }
 
+    /// Whether one of our large broadcasts has not reached any member completely.
+    pub(crate) fn is_uploading(&self) -> bool {
+        self.broadcast.handover.unreceived_large().next().is_some()
+    }
+
     /// Stops waiting for the broadcasts of `received_by_leavers`, because no member stays in the
     /// room. Returns whether there were any.
     pub(crate) fn release_received(&mut self) -> bool {

@@ -120,6 +120,7 @@ impl Peer {
         if !around.allows(origin.from) {
             return;
         }
+        self.end_earlier_run(origin);
         let is_unproven = self.lacks_author_pass(origin);
         if is_unproven || self.awaits_join(origin.from) {
             // A request for the states from a viewer (a read-only member) need not wait, because

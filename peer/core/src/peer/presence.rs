@@ -5,7 +5,8 @@
 //! begins a new *run*, and the values of its earlier run do not count any more.
 //!
 //! A goodbye and the broadcasts before it take different paths. So the goodbye says where its
-//! author's logs end, and the `leave` waits for those broadcasts.
+//! author's logs end, and the `leave` waits for those broadcasts. A goodbye in the middle of an
+//! upload counts as a crash, because that broadcast will never be complete.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,6 +62,10 @@ impl Peer {
     /// Reports a member's `leave`, as soon as the broadcasts before its goodbye are delivered, and
     /// those that we are fetching after an absence.
     pub(super) fn unlist(&mut self, member: PeerId) {
+        let mut goodbye = self.members.goodbye_of(member);
+        if goodbye.take_if(|run| run.is_cut_short).is_some() {
+            self.mesh.on_author_gone(Some(member), true);
+        }
         // Without a tracker, it may be this peer that is cut off.
         if self.room.election.count.others.is_some() && self.members.is_lost(member) {
             // A member that has lost its pass can no more finish an upload than a crashed one.
@@ -74,10 +79,11 @@ impl Peer {
         }
         let run = self.presence.runs.get(&member).and_then(|&epoch| {
             // A goodbye that was said during our absence does not reach us.
-            let log_ends = [0; 2];
-            let missed =
-                (self.mesh.is_catching_up(member, epoch)).then_some(Run { epoch, log_ends });
-            self.members.goodbye_of(member).or(missed)
+            let missed = (self.mesh.is_catching_up(member, epoch)).then(|| Run {
+                epoch,
+                ..Run::default()
+            });
+            goodbye.or(missed)
         });
         match run {
             Some(run) => {
@@ -111,6 +117,15 @@ impl Peer {
         }
     }
 
+    /// Reports the `leave` that still waits for an earlier run of this message's author.
+    pub(super) fn end_earlier_run(&mut self, origin: Origin) {
+        if (self.presence.leaving.get(&origin.from))
+            .is_some_and(|(run, _)| run.epoch < origin.epoch)
+        {
+            self.report_leave(origin.from);
+        }
+    }
+
     fn report_leave(&mut self, member: PeerId) {
         self.presence.leaving.remove(&member);
         self.seen.on_leave(member);
@@ -141,7 +156,8 @@ impl Peer {
     /// Says goodbye to the members.
     pub(super) fn say_goodbye(&mut self) {
         let since_ms = self.now.wall_ms.saturating_sub(RECENT_MS);
-        self.members.log_ends = self.signer.places.ends_since(since_ms);
+        self.members.ending.log_ends = self.signer.places.ends_since(since_ms);
+        self.members.ending.is_cut_short = self.mesh.is_uploading();
         self.members.leave();
     }
 }

@@ -196,6 +196,7 @@ fn named() -> Vec<(&'static str, Frame)> {
         run: Run {
             epoch: 6,
             log_ends: [8, 9],
+            is_cut_short: false,
         },
         ..Claims::new(7, Some(("Ann", "{}")))
     };

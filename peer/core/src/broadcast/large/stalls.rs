@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::ChunkRequest;
 use easypeers_proto::{MessageId, PeerId};
 
@@ -197,6 +198,12 @@ impl LargeMessages {
                 out.push(send(link, ChunkRequest { message, indices }));
             }
         }
+    }
+
+    /// Whether a download of this log has stalled, and a search has not found its next piece.
+    pub(in crate::broadcast) fn has_searched_in_vain(&self, log: LogId) -> bool {
+        (self.held.incomplete.values())
+            .any(|held| held.message.log == Some(log) && held.timeouts > TIMEOUTS_UNTIL_SEARCH)
     }
 
     /// Keeps the downloads from being given up now, because further links are expected.

@@ -343,3 +343,79 @@ fn authors_of_photos_that_close_one_after_the_other_do_not_wait_for_the_member_t
         assert_eq!(got, (11, false));
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn an_author_that_leaves_during_an_upload_is_unlisted_at_once_and_its_later_line_follows() {
+    for (lines, options) in [
+        (&[][..], ChannelOptions::default()),
+        (&["after"], ChannelOptions::default()),
+        (&[], ChannelOptions::latest("picture")),
+    ] {
+        on_both_transports(None, async |room| {
+            room.bits_per_second.store(10_000_000, Relaxed);
+            let [anna, ben, chloe] = room.fill().await;
+            anna.try_send("chat", &photo(8), options.clone())
+                .await
+                .unwrap();
+            for line in lines {
+                anna.say(line).await;
+            }
+            sleep(ms(500)).await;
+            let peer = anna.peer.clone();
+            anna.process.spawn(async move { peer.leave().await });
+            sleep(ms(300)).await;
+            anna.go_away();
+            let is_unlisted = || [&ben, &chloe].map(|reader| reader.peer.members().len()) == [1; 2];
+            let time = until("the leave", is_unlisted).await;
+            assert!(time < seconds(2), "{time:?}");
+            sleep(seconds(8)).await;
+            assert!(ben.read("chat") == lines && chloe.read("chat") == lines);
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_leave_of_an_author_does_not_wait_long_for_a_photo_whose_only_holder_is_killed() {
+    on_both_transports(None, async |room| {
+        let [anna, ben] = room.fill().await;
+        room.bits_per_second.store(2_000_000, Relaxed);
+        let [chloe, _dora] = [room.join(2).await, room.join(3).await];
+        sleep(seconds(5)).await;
+        anna.say(&photo(4)).await;
+        anna.close().await;
+        ben.go_away();
+        let time = until("the leave", || {
+            chloe.story_of(&anna).contains(&"leave".to_owned())
+        })
+        .await;
+        assert!(time < seconds(20), "{time:?}");
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_line_of_a_restarted_author_follows_the_leave_that_has_waited_for_its_photo() {
+    on_both_transports(None, async |room| {
+        let [anna, _ben] = room.fill().await;
+        room.bits_per_second.store(4_000_000, Relaxed);
+        let readers = join_all((2..10).map(|number| room.join(number))).await;
+        sleep(seconds(10)).await;
+        anna.say(&photo(2)).await;
+        anna.close().await;
+        room.bits_per_second.store(100_000_000, Relaxed);
+        let anna = room.start(0, 0, |_| {}).await;
+        anna.say("again").await;
+        sleep(seconds(60)).await;
+        for reader in readers {
+            let mut story = reader.story_of(&anna);
+            story.retain(|entry| !entry.starts_with('x'));
+            assert_eq!(story, ["join", "leave", "join", "again"]);
+            assert_eq!(
+                (reader.received("chat").len(), reader.has_lagged()),
+                (2, false)
+            );
+        }
+    });
+}
