@@ -585,8 +585,10 @@ impl LargeMessages {
     /// Ordered messages are fetched in order. Otherwise the message with the fewest pieces in
     /// flight goes first, so that a short message does not wait for a long one.
     fn request_pieces(&mut self, now: Mono, link: LinkId, author: PeerId, out: &mut Vec<Output>) {
-        let has_download = self.incomplete_bytes(author) > 0;
-        let Some(path) = path(&mut self.paths, now, link).filter(|_| has_download) else {
+        if self.incomplete_bytes(author) == 0 {
+            return;
+        }
+        let Some(path) = path(&mut self.paths, now, link) else {
             return;
         };
         // A new author's window starts at the size that the link has sustained for others.
