@@ -164,8 +164,8 @@ impl Broadcast {
             false if self.outlets.len() > MANY_LINKS => TURN * 3,
             false => TURN.max(self.traffic.sparing_turn()),
         };
-        // The waiting links got their turns while the room was much quieter.
-        if self.last_turn > now + turn * 2 * self.outlets.len() as u32 {
+        // The waiting links got their turns while the room was quieter.
+        if self.last_turn > now + turn * self.outlets.len() as u32 {
             self.hurry_positions(now, turn);
         }
         let Some(log) = self.logs.get_mut(id) else {
