@@ -54,6 +54,10 @@ const REPEATED_SHUN_TIME: Duration = Duration::from_secs(60);
 /// The longest time until we check again whether our rate limits allow a WANT.
 const RETRY_TIME: Duration = Duration::from_secs(5);
 
+/// The longest time that a WANT waits while queued messages keep coming. The slow line may be the
+/// source's and not ours.
+const MAX_QUEUE_WAIT: Duration = Duration::from_secs(10);
+
 /// How much later we ask a neighbour that has failed.
 const SHUNNED_DELAY: Duration = Duration::from_secs(1);
 
@@ -287,7 +291,7 @@ impl Broadcast {
             .iter()
             .filter(|(_, remote)| log.is_offered_by(remote));
         let times = offers.filter_map(|(link, remote)| {
-            let (due, _) = remote.overdue?;
+            let (overdue, _) = remote.overdue?;
             // A neighbour's own messages are exempt from the limits on strangers.
             let is_own =
                 |link: &Link| LogId::new(link.peer, link.said().epoch, id.is_latest()) == id;
@@ -302,9 +306,11 @@ impl Broadcast {
             let has_skipped = !id.is_latest() && remote.failures == 0 && remote.pushed > log.have;
             let due = match calm {
                 Some(_) if has_skipped && log.path.former.is_none() => Mono::ZERO,
-                Some(calm) if !remote.has_more => due.max(calm),
-                _ => due,
+                Some(calm) if !remote.has_more => overdue.max(calm),
+                _ => overdue,
             };
+            // A second copy would have to share the slow line, and we would never catch up.
+            let due = due.max(log.queued_until.min(overdue + MAX_QUEUE_WAIT));
             let due = (due + delay.unwrap_or_default()).max(allowed);
             // Among those that are due, prefer one that has all of the gap.
             let rank = (due.max(now), delay, remote.dropped.max(log.have));

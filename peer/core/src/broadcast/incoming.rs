@@ -32,6 +32,11 @@ const fn is_timely(wall_ms: u64, message: &Headline, waited_ms: u64) -> bool {
     wall_ms.abs_diff(message.time_ms) <= CLOCK_TOLERANCE_MS.saturating_add(waited_ms)
 }
 
+/// Whether a message was pushed, and has waited in a queue.
+const fn is_backlog(now: Now, way: Way) -> bool {
+    !way.is_fetched && way.born_ms.saturating_add(ms(MAX_DELAY)) < now.wall_ms
+}
+
 impl Broadcast {
     /// Returns the reason to refuse a broadcast, if there is one. Call this before verifying the
     /// signature, which is by far the most expensive step.
@@ -107,8 +112,7 @@ impl Broadcast {
             born_ms: our_time(clocks, neighbors, link, way.born_ms),
             is_fetched: context.asked,
         };
-        if !way.is_fetched
-            && way.born_ms.saturating_add(ms(MAX_DELAY)) < clocks.wall_ms
+        if is_backlog(clocks, way)
             && let Some(outlet) = self.outlets.get_mut(&link)
         {
             outlet.backlog_until = now + MAX_DELAY * 2;
@@ -168,6 +172,13 @@ impl Broadcast {
         }
         if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {
             remote.pushed = message.sequence;
+        }
+        // A slow line brings the next message although the neighbours have got further.
+        if (is_backlog(clocks, way) || (!way.is_fetched && message.is_large()))
+            && message.sequence == log.have.saturating_add(1)
+            && message.sequence < log.highest_claim()
+        {
+            log.queued_until = now + MAX_DELAY;
         }
         if message.sequence > log.top() {
             log.follow(message, way.cost, pusher);

@@ -152,6 +152,8 @@ pub(super) struct Log {
     pub(super) fetch: Option<Fetch>,
     /// Since when we have lacked a message without getting any closer to it.
     pub(super) stuck_since: Option<Mono>,
+    /// Until this time, the messages that we lack are taken to be queued on a link to us.
+    pub(super) queued_until: Mono,
     /// When the log's next timer is due.
     pub(super) due: Option<Mono>,
 }

@@ -153,3 +153,31 @@ fn closing_does_not_wait_for_a_newcomer_to_fetch_what_a_former_member_has_sent()
         });
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_reader_on_a_busy_line_downloads_a_backlog_only_once_and_catches_up() {
+    for (burst, freeze_s, bytes, pause) in [(50, 0, 9000, 100), (0, 3, 9000, 100), (0, 3, 900, 15)]
+    {
+        on_both_transports(None, async |room| {
+            let [anna, _ben, _chloe] = room.fill().await;
+            room.bits_per_second.store(1_000_000, Relaxed);
+            let dora = room.join(3).await;
+            sleep(seconds(10)).await;
+            let (count, before) = (30_000 / pause, dora.peer.stats().bytes_received);
+            let freeze = async {
+                sleep(seconds(3)).await;
+                dora.process.set_stopped(true);
+                sleep(seconds(freeze_s)).await;
+                dora.process.set_stopped(false);
+            };
+            talk(&anna, burst, bytes, ms(1)).await;
+            join(talk(&anna, count, bytes, ms(pause as u64)), freeze).await;
+            let has_all = || dora.received("chat").len() == burst + count;
+            let delay = until("the last line", has_all).await;
+            let copies = (dora.peer.stats().bytes_received - before) as f64
+                / ((burst + count) * (bytes + 250)) as f64;
+            assert!(delay < seconds(2) && copies < 1.3, "{delay:?}, {copies}");
+        });
+    }
+}
