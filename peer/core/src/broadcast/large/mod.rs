@@ -182,7 +182,8 @@ impl LargeMessages {
             if held.sources.front() == Some(&link) {
                 held.cancel_requests();
                 // The next source may be waiting for us, so its first timeout starts a search.
-                (held.due, held.timeouts) = (now, held.timeouts.max(1));
+                held.timeouts = held.timeouts.max((held.sources.len() > 1).into());
+                held.due = now;
             }
             held.sources.retain(|source| *source != link);
         }

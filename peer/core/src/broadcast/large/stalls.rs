@@ -187,7 +187,7 @@ impl LargeMessages {
         out: &mut Vec<Output>,
     ) {
         for held in self.held.incomplete.values_mut() {
-            if held.message.origin == author && held.timeouts > 0 {
+            if held.message.origin == author && (held.timeouts > 0 || held.sources.is_empty()) {
                 held.prefer_source(link);
             }
         }
