@@ -61,6 +61,9 @@ const MAX_QUEUE_WAIT: Duration = Duration::from_secs(10);
 /// How much later we ask a neighbour that has failed.
 const SHUNNED_DELAY: Duration = Duration::from_secs(1);
 
+/// After a message was lost nearby, positions are sent and followed without delay for this long.
+const REPAIR_TIME: Duration = Duration::from_secs(2);
+
 /// How long we wait for a missing message without progress, on top of four round trips: if every
 /// neighbour has got past it and none has it, if a neighbour may still get it, and if one has it.
 const PATIENCE_IF_GONE: Duration = Duration::from_millis(500);
@@ -103,6 +106,15 @@ impl Broadcast {
                 .all(|outlet| now < outlet.shunned_until)
         {
             self.out.push(Output::Deprived);
+        }
+    }
+
+    /// Notes that messages are being lost nearby, so that the next ones are repaired faster.
+    pub(super) fn expect_losses(&mut self, now: Mono) {
+        if !self.traffic.is_overloaded(now)
+            && std::mem::replace(&mut self.repairs_until, now + REPAIR_TIME) <= now
+        {
+            self.hurry_positions(now);
         }
     }
 

@@ -171,6 +171,10 @@ impl Broadcast {
             outlet.hearsay = outlet.hearsay.saturating_sub(1);
         }
         if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {
+            // A queue that skips messages has dropped them.
+            if remote.pushed == log.have && message.sequence > log.have.saturating_add(1) {
+                log.queued_until = Mono::ZERO;
+            }
             remote.pushed = message.sequence;
         }
         // A slow line brings the next message although the neighbours have got further.

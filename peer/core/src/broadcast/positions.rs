@@ -31,9 +31,6 @@ use crate::time::{Mono, Now};
 const TURN: Duration = Duration::from_millis(100);
 const HURRIED_TURN: Duration = Duration::from_millis(20);
 
-/// After a message was lost nearby, positions are sent and followed without delay for this long.
-const REPAIR_TIME: Duration = Duration::from_secs(2);
-
 /// With more links than this, most messages come straight from their authors, and the turns are
 /// longer.
 const MANY_LINKS: usize = 12;
@@ -164,10 +161,6 @@ impl Broadcast {
             false if self.outlets.len() > MANY_LINKS => TURN * 3,
             false => TURN.max(self.traffic.sparing_turn()),
         };
-        // The waiting links got their turns while the room was quieter.
-        if self.last_turn > now + turn * self.outlets.len() as u32 {
-            self.hurry_positions(now, turn);
-        }
         let Some(log) = self.logs.get_mut(id) else {
             return;
         };
@@ -186,24 +179,15 @@ impl Broadcast {
         }
     }
 
-    /// Notes that messages are being lost nearby, so that the next ones are repaired faster.
-    pub(super) fn expect_losses(&mut self, now: Mono) {
-        if !self.traffic.is_overloaded(now)
-            && std::mem::replace(&mut self.repairs_until, now + REPAIR_TIME) <= now
-        {
-            self.hurry_positions(now, HURRIED_TURN);
-        }
-    }
-
-    /// Sends the waiting positions with at most this `turn` between them.
-    fn hurry_positions(&mut self, now: Mono, turn: Duration) {
+    /// Sends the waiting positions soon, because messages are being lost nearby.
+    pub(super) fn hurry_positions(&mut self, now: Mono) {
         self.last_turn = self.last_turn.min(now);
         for due in self
             .outlets
             .values_mut()
             .filter_map(|outlet| outlet.due.as_mut())
         {
-            self.last_turn += turn;
+            self.last_turn += HURRIED_TURN;
             *due = self.last_turn.min(*due);
         }
     }

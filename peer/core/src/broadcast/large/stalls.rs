@@ -187,6 +187,8 @@ impl LargeMessages {
         out: &mut Vec<Output>,
     ) {
         for held in self.held.incomplete.values_mut() {
+            // A search has not asked this neighbour.
+            held.searched_at = None;
             if held.message.origin == author && (held.timeouts > 0 || held.sources.is_empty()) {
                 held.prefer_source(link);
             }
