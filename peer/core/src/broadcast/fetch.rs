@@ -185,7 +185,8 @@ impl Broadcast {
         let is_missed = log.stuck_since.is_some_and(|at| at < self.relinks_until)
             && (log.remotes.values()).any(|remote| log.is_offered_by(remote));
         let is_awaited = !id.is_latest() && (is_missed || log.fetch.is_some_and(is_likely));
-        self.inbox.set_awaited(id, is_awaited);
+        self.inbox
+            .set_awaited(id, is_awaited.then(|| log.clock_ms()));
         if let Some(log) = self.logs.get_mut(id)
             && std::mem::replace(&mut log.due, due) != due
         {
@@ -213,8 +214,7 @@ impl Broadcast {
         let Some((log, fetch)) = self.logs.get(id).and_then(|log| Some((log, log.fetch?))) else {
             return;
         };
-        // In a latest log, only the whole answer shows which messages were replaced.
-        if fetch.through <= log.have || (!id.is_latest() && log.keeps(fetch.through)) {
+        if fetch.through <= log.have || (!id.is_latest() && fetch.is_answered()) {
             self.settle_fetch(now, neighbors, id, true);
         } else if now >= self.end_of(now, neighbors, fetch) {
             self.settle_fetch(now, neighbors, id, false);
@@ -355,7 +355,7 @@ impl Broadcast {
             return;
         };
         outlet.wants.take(now, WANT_RATE);
-        let gap_end = log.behind_gap().map(|next| next.number().saturating_sub(1));
+        let has_gap = log.behind_gap().is_some();
         let their_ms = neighbors.wall_ms_at(clocks, link).unwrap_or(clocks.wall_ms);
         let since_ms = their_ms.saturating_sub(clocks.wall_ms.saturating_sub(start.wanted_ms));
         let has_begun = log.wanted_from.is_some_and(|first| first <= log.have);
@@ -363,7 +363,10 @@ impl Broadcast {
             log: id,
             after: log.have,
             // A gap in a latest log may be for messages that later ones have replaced.
-            through: gap_end.filter(|_| !id.is_latest()).unwrap_or(u64::MAX),
+            through: log
+                .end_of_gaps()
+                .filter(|_| !id.is_latest())
+                .unwrap_or(u64::MAX),
             since_ms: if has_begun || id.is_latest() {
                 0
             } else {
@@ -384,7 +387,7 @@ impl Broadcast {
             received: 0,
             count: None,
         });
-        if gap_end.is_some() || !log.path.is_stream || !is_trusted || is_next_batch {
+        if has_gap || !log.path.is_stream || !is_trusted || is_next_batch {
             return;
         }
         if log.path.source != Some(link) {
@@ -425,11 +428,11 @@ impl Broadcast {
     /// Counts messages of an answer. What a complete answer has left out of a latest log was
     /// replaced.
     pub(super) fn count_answer(&mut self, clocks: Now, id: LogId, link: LinkId, more: u64) {
-        if let Some(log) = self.logs.get_mut(id).filter(|_| id.is_latest())
+        if let Some(log) = self.logs.get_mut(id)
             && let Some(fetch) = log.fetch.as_mut().filter(|fetch| fetch.link == link)
         {
             fetch.received = fetch.received.saturating_add(more);
-            if fetch.count.is_some_and(|count| count <= fetch.received) {
+            if id.is_latest() && fetch.is_answered() {
                 log.have = fetch.through.min(log.top()).max(log.have);
                 self.on_progress(clocks, id);
             }
@@ -590,14 +593,19 @@ impl Broadcast {
         };
         let oldest_ms = clocks.wall_ms.saturating_sub(ms(KEPT_FOR));
         log.trim(|_, oldest| !want.log.is_latest() && oldest.way.born_ms < oldest_ms);
-        let (entries, through) = log.answer(want);
+        let (mut entries, through) = log.answer(want);
         let through = if entries.is_empty() {
             log.have
         } else {
             through
         };
-        let answers = Some(entries.len() as u64);
         let first = entries.first().map(|entry| entry.number());
+        let previewed = log.remotes.get(&link).map_or(0, |remote| remote.previewed);
+        if !want.log.is_latest() && entries.iter().any(|entry| entry.message.is_large()) {
+            entries.extend(log.preview(through.max(previewed), want.through));
+        }
+        let answers = Some(entries.len() as u64);
+        let last = entries.last().map_or(0, |entry| entry.number());
         for entry in entries {
             add(&mut self.counters.forwarded, u64::from(!log.is_own));
             self.out.push(Output::SendGossip {
@@ -615,9 +623,11 @@ impl Broadcast {
             });
         }
         if let Some(first) = first
-            && let Some(Remote { served, .. }) =
-                log.remotes.get_or_insert_with(link, Remote::default)
+            && let Some(Remote {
+                served, previewed, ..
+            }) = log.remotes.get_or_insert_with(link, Remote::default)
         {
+            *previewed = last.max(*previewed);
             if first > served.end {
                 served.start = first;
             }

@@ -5,7 +5,7 @@
 //!
 //! After an absence, the missed messages of each author arrive separately. They are then *merged*:
 //! collected for a moment, and delivered in the order of their logical clocks, in which an answer
-//! follows its question.
+//! follows its question. On a slow line, a backlog of large values holds up only its own lane.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,8 +26,12 @@ const MAX_BYTES: usize = 36 << 20;
 /// In the first part of a merge, new messages wait too, because they may answer missed ones.
 const FULL_MERGE_TIME: Duration = Duration::from_millis(500);
 
-/// The longest merge.
+/// The longest merge, and the same while it holds only fetched messages and keeps delivering some.
 const MAX_MERGE_TIME: Duration = Duration::from_secs(5);
+const MAX_SLOW_MERGE_TIME: Duration = Duration::from_secs(40);
+
+/// How long other lanes wait for a backlog of large values.
+const MAX_BULK_TIME: Duration = Duration::from_millis(500);
 
 /// The most merged messages that are delivered at once, and the pause before the next ones. The
 /// application must get to read in between, because only a few thousand may be unread.
@@ -44,6 +48,7 @@ pub struct Delivery {
     pub born_ms: u64,
     /// The content of a large message.
     pub data: Option<Vec<u8>>,
+    pub(super) is_fetched: bool,
 }
 
 impl Delivery {
@@ -53,6 +58,7 @@ impl Delivery {
             hops: way.hops,
             born_ms: way.born_ms,
             data: None,
+            is_fetched: way.is_fetched,
         }
     }
 
@@ -74,13 +80,26 @@ fn insert_by_clock(list: &mut Vec<Delivery>, new: Delivery) {
 #[derive(Debug)]
 struct Merge {
     began: Mono,
-    /// The merge lasts at least until then.
+    /// The merge lasts at least until the first time, and at most until the second.
     until: Mono,
+    limit: Mono,
     /// When the next portion is due, once the first has been delivered.
     next_portion: Option<Mono>,
+    /// When messages last went ahead of a backlog of large values.
+    overtaken: Mono,
     /// The logs that take part.
     logs: Vec<LogId>,
     held: Vec<Delivery>,
+}
+
+/// A log of which we expect more missed messages.
+#[derive(Debug, Default)]
+struct Awaited {
+    /// Their logical clocks are above this one.
+    clock_ms: u64,
+    /// Since when the log has brought only large values, and the lane of the last one. An answer's
+    /// small messages come first, so none of those is under way then.
+    bulk: Option<(Mono, Lane)>,
 }
 
 #[derive(Debug, Default)]
@@ -88,8 +107,7 @@ pub(super) struct Inbox {
     /// The waiting messages of each lane, sorted by number. No lane is empty.
     lanes: Map<(LogId, Lane), VecDeque<Delivery>>,
     merge: Option<Merge>,
-    /// The logs of which we expect more missed messages.
-    awaited: Map<LogId, ()>,
+    awaited: Map<LogId, Awaited>,
     bytes: usize,
 }
 
@@ -164,15 +182,22 @@ impl Inbox {
         }
     }
 
-    /// Merges the next messages at least until this time. `log` is one that has missed messages.
-    pub(super) fn merge(&mut self, now: Mono, until: Mono, log: Option<LogId>) {
+    /// Merges the next messages at least until this time. `missed` is one that has just come.
+    pub(super) fn merge(&mut self, now: Mono, until: Mono, missed: Option<&Signed>) {
+        let log = missed.and_then(|message| message.log);
+        if let Some((message, awaited)) = missed.zip(log.and_then(|id| self.awaited.get_mut(&id))) {
+            let since = awaited.bulk.map_or(now, |(since, _)| since);
+            awaited.bulk = message.is_large().then_some((since, message.lane));
+        }
         if self.end().is_some_and(|end| end < now) {
             self.merge.take_if(|merge| merge.held.is_empty());
         }
         let merge = self.merge.get_or_insert_with(|| Merge {
             began: now,
             until,
+            limit: now + MAX_MERGE_TIME,
             next_portion: None,
+            overtaken: Mono::ZERO,
             logs: Vec::new(),
             held: Vec::new(),
         });
@@ -190,16 +215,59 @@ impl Inbox {
         merged.any(|held| held.message.log == Some(id))
     }
 
-    pub(super) fn set_awaited(&mut self, id: LogId, is_awaited: bool) {
-        match is_awaited {
-            true => self.awaited.insert(id, ()),
-            false => self.awaited.remove(&id),
+    /// Says that we expect missed messages of this log with logical clocks above `clock_ms`, or
+    /// none.
+    pub(super) fn set_awaited(&mut self, id: LogId, clock_ms: Option<u64>) {
+        let Some(clock_ms) = clock_ms else {
+            self.awaited.remove(&id);
+            return;
         };
+        if let Some(awaited) = self.awaited.get_or_insert_with(id, Awaited::default) {
+            awaited.clock_ms = clock_ms;
+        }
     }
 
     /// When the messages that are being merged are due.
     pub(super) fn deadline(&self) -> Option<Mono> {
-        self.merge.as_ref()?.held.first().and_then(|_| self.end())
+        let merge = self.merge.as_ref().filter(|merge| !merge.held.is_empty())?;
+        let overtaking = self.overtaking_time().filter(|due| merge.overtaken < *due);
+        self.end().into_iter().chain(overtaking).min()
+    }
+
+    /// From when on messages may go ahead, if the merge waits only for large values.
+    fn overtaking_time(&self) -> Option<Mono> {
+        let merge = self.merge.as_ref()?;
+        if self.awaited.is_empty() || merge.next_portion.is_some() || merge.held.len() > PORTION.0 {
+            return None;
+        }
+        (self.awaited.values()).try_fold(merge.until, |time, awaited| {
+            Some(time.max(awaited.bulk?.0 + MAX_BULK_TIME))
+        })
+    }
+
+    /// Delivers the merged messages that precede the awaited large values, or are in other lanes.
+    fn overtake(&mut self, now: Mono, out: &mut Vec<Output>) {
+        let is_due = self.overtaking_time().is_some_and(|due| due <= now);
+        let Some(merge) = self.merge.as_mut().filter(|_| is_due) else {
+            return;
+        };
+        merge.overtaken = now;
+        let is_free = |held: &mut Delivery| {
+            self.awaited.values().all(|awaited| {
+                held.message.clock_ms() <= awaited.clock_ms
+                    || awaited
+                        .bulk
+                        .is_some_and(|(_, lane)| lane != held.message.lane)
+            })
+        };
+        let count = merge.held.len();
+        for delivery in merge.held.extract_if(.., is_free) {
+            self.bytes = self.bytes.saturating_sub(delivery.weight());
+            out.push(Output::Deliver(delivery));
+        }
+        if merge.held.len() < count && merge.held.iter().all(|held| held.is_fetched) {
+            merge.limit = (now + MAX_MERGE_TIME).min(merge.began + MAX_SLOW_MERGE_TIME);
+        }
     }
 
     /// When the merge ends, unless more messages are awaited by then.
@@ -207,7 +275,7 @@ impl Inbox {
         let merge = self.merge.as_ref()?;
         Some(merge.next_portion.unwrap_or(match self.awaited.is_empty() {
             true => merge.until,
-            false => merge.began + MAX_MERGE_TIME,
+            false => merge.limit,
         }))
     }
 
@@ -217,7 +285,7 @@ impl Inbox {
         let is_forced = until == Mono::MAX || self.bytes > MAX_BYTES;
         let is_due = self.end() <= Some(until) || is_forced;
         let Some(mut merge) = self.merge.take_if(|_| is_due) else {
-            return;
+            return self.overtake(until, out);
         };
         let mut held = std::mem::take(&mut merge.held).into_iter();
         for delivery in (held.by_ref()).take(if is_forced { usize::MAX } else { PORTION.0 }) {

@@ -216,7 +216,7 @@ impl Broadcast {
             if is_wanted && !is_catching_up {
                 self.expect_losses(now);
             } else if is_wanted && !id.is_latest() {
-                self.inbox.merge(now, now, Some(id));
+                self.inbox.merge(now, now, Some(message));
             }
         }
         // Most neighbours have a message that we have missed, and the others see our position.
@@ -351,10 +351,7 @@ impl Broadcast {
         let link = message.link;
         if refusal == Refusal::Duplicate {
             add(&mut self.counters.duplicates, 1);
-            if let Some(id) = message
-                .log
-                .filter(|id| id.is_latest() && message.way.is_fetched)
-            {
+            if let Some(id) = message.log.filter(|_| message.way.is_fetched) {
                 self.count_answer(now, id, link, 1);
                 self.review(now, neighbors, id);
             }

@@ -22,6 +22,9 @@ const TOLERATED_FAILURES: u8 = 2;
 /// The most messages and bytes in one answer to a WANT. It has at least one message.
 const MAX_ANSWER: (usize, usize) = (256, 128 << 10);
 
+/// The most small messages and bytes that an answer takes along from behind a backlog of large ones.
+const MAX_PREVIEW: (usize, usize) = (128, 32 << 10);
+
 /// The most messages and bytes from before its start that a newcomer gets of each log. It keeps
 /// them for members that are away, and the last one proves the log's position.
 const MAX_TAIL: (usize, usize) = (8, 8 << 10);
@@ -63,6 +66,8 @@ pub(super) struct Remote {
     pub(super) pushed: u64,
     /// The latest run of consecutive messages that the neighbour has fetched from us.
     pub(super) served: Range<u64>,
+    /// The last small message that it has had ahead of its turn.
+    pub(super) previewed: u64,
     /// The cost of the path from the author through this neighbour to us.
     pub(super) cost: u32,
     pub(super) wish: Wish,
@@ -89,6 +94,12 @@ pub(super) struct Fetch {
     /// How many messages of the answer have arrived, and how many it has.
     pub(super) received: u64,
     pub(super) count: Option<u64>,
+}
+
+impl Fetch {
+    pub(super) fn is_answered(&self) -> bool {
+        self.count.is_some_and(|count| count <= self.received)
+    }
 }
 
 /// How the messages of one log reach us.
@@ -193,6 +204,23 @@ impl Log {
     /// The first message behind a *gap*, which is a range of messages that we lack.
     pub(super) fn behind_gap(&self) -> Option<&Entry> {
         self.entries.get(self.index_after(self.have))
+    }
+
+    /// The number up to which we ask for the first gap. Small messages that have overtaken the rest
+    /// of an answer do not end it, because a second copy costs less than a WANT for each part.
+    pub(super) fn end_of_gaps(&self) -> Option<u64> {
+        let mut later = self.entries.range(self.index_after(self.have)..);
+        let next = later.find(|entry| !entry.way.is_fetched || entry.message.is_large());
+        Some(next?.number().saturating_sub(1))
+    }
+
+    /// The logical clock of the last message before the first gap.
+    pub(super) fn clock_ms(&self) -> u64 {
+        let last = self
+            .entries
+            .range(..self.index_after(self.have))
+            .next_back();
+        last.map_or(0, |entry| entry.message.clock_ms())
     }
 
     /// Whether a neighbour that we still trust has messages that we lack.
@@ -322,6 +350,14 @@ impl Log {
         let next = rest.clone().nth(count);
         let through = next.map_or(through, |next| next.number().saturating_sub(1));
         (rest.take(count).collect(), through)
+    }
+
+    /// The first small messages between these numbers, which need not wait for the large ones.
+    pub(super) fn preview(&self, after: u64, through: u64) -> impl Iterator<Item = &Entry> {
+        let first = self.index_after(after);
+        let end = self.index_after(through.min(self.have)).max(first);
+        let small = (self.entries.range(first..end)).filter(|entry| !entry.message.is_large());
+        small.clone().take(count_within(small, MAX_PREVIEW))
     }
 }
 

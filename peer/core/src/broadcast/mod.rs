@@ -410,7 +410,7 @@ impl Broadcast {
         self.logs.by_id.retain(|id, log| {
             log.remotes.remove(&link);
             if log.fetch.take_if(|fetch| fetch.link == link).is_some() {
-                self.inbox.set_awaited(*id, false);
+                self.inbox.set_awaited(*id, None);
             }
             if log.named_by == Some(link) {
                 log.named_by = log.remotes.keys().next().copied();

@@ -260,6 +260,7 @@ impl Peer {
             hops,
             born_ms,
             data,
+            ..
         } = delivery;
         self.signer
             .places

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures_util::future::join;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::{ms, seconds, until};
 use super::room::{Person, on_both_transports};
@@ -180,4 +180,40 @@ fn a_reader_on_a_busy_line_downloads_a_backlog_only_once_and_catches_up() {
             assert!(delay < seconds(2) && copies < 1.3, "{delay:?}, {copies}");
         });
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn on_a_slow_line_the_chat_does_not_wait_for_the_backlog_of_another_channel() {
+    on_both_transports(None, async |room| {
+        let [anna, chloe] = room.fill().await;
+        room.bits_per_second.store(1_000_000, Relaxed);
+        let ben = room.join(2).await;
+        sleep(seconds(5)).await;
+        ben.go_away();
+        sleep(seconds(15)).await;
+        let (before, mut drawings) = (ben.peer.stats().bytes_received, Vec::new());
+        for number in 0..120 {
+            let author = [&anna, &chloe][number % 2];
+            drawings.push(format!("{number:10000}"));
+            author.send("drawings", &drawings[number]).await;
+            if number % 5 == 0 {
+                author.say("missed").await;
+            }
+            sleep(ms(200)).await;
+        }
+        ben.come_back();
+        sleep_until(ben.first_link().await + seconds(3)).await;
+        assert_eq!(ben.read("chat").len(), 24);
+        assert!(!ben.read("drawings").is_empty());
+        for count in 25..30 {
+            anna.say("live").await;
+            let latency = until("the line", || ben.read("chat").len() == count).await;
+            assert!(latency < ms(2500), "{latency:?}");
+        }
+        until("the drawings", || ben.read("drawings").len() == 120).await;
+        let copies = (ben.peer.stats().bytes_received - before) as f64 / 1_200_000.0;
+        assert!(copies < 1.3 && !ben.has_lagged(), "{copies}");
+        assert!(ben.read("drawings") == drawings, "the order");
+    });
 }
