@@ -224,7 +224,7 @@ impl Broadcast {
         // the others fetch nothing of a stranger that lacks backing.
         let is_repair = self.traffic.is_overloaded(now) && now >= self.relinks_until;
         if (!is_missed || is_repair || must_flood) && (is_wanted || !way.is_fetched) {
-            self.traffic.note(now, message.is_large());
+            self.note_traffic(now, message);
             self.push(now, neighbors, message, way, Some(link), must_flood);
         }
         if is_wanted {

@@ -96,7 +96,7 @@ impl Broadcast {
             if let Some(id) = message.log {
                 self.write(clocks, neighbors, id, &message, way);
             }
-            self.traffic.note(now, message.is_large());
+            self.note_traffic(now, &message);
             self.push(now, neighbors, &message, way, None, false);
             self.out.push(Output::Published(message));
         }

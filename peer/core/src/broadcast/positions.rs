@@ -21,7 +21,7 @@ use super::outgoing::witness;
 use super::{Broadcast, our_time, send};
 use crate::budget::HEARSAY;
 use crate::count::add;
-use crate::message::LinkId;
+use crate::message::{LinkId, Signed};
 use crate::neighbors::Neighbors;
 use crate::rate::TokenBucket;
 use crate::time::{Mono, Now};
@@ -179,7 +179,17 @@ impl Broadcast {
         }
     }
 
-    /// Sends the waiting positions soon, because messages are being lost nearby.
+    /// Counts a new broadcast. If it makes the room busy, the links give up the late turns that they
+    /// got while the room was quiet.
+    pub(super) fn note_traffic(&mut self, now: Mono, message: &Signed) {
+        let was_busy = self.traffic.is_busy(now);
+        self.traffic.note(now, message.is_large());
+        if !was_busy && self.traffic.is_busy(now) && !self.traffic.sparing_turn().is_zero() {
+            self.hurry_positions(now);
+        }
+    }
+
+    /// Sends the waiting positions soon.
     pub(super) fn hurry_positions(&mut self, now: Mono) {
         self.last_turn = self.last_turn.min(now);
         for due in self

@@ -89,3 +89,26 @@ fn an_overloaded_member_does_not_wait_for_what_all_neighbours_have_dropped() {
     outputs.extend(member.run(2 * SECOND));
     assert_eq!((missed(&outputs), delivered(&outputs)), (4, 3));
 }
+
+#[test]
+fn all_neighbours_soon_get_positions_when_a_quiet_large_room_becomes_busy() {
+    let mut member = Member::new(6, 1);
+    member.broadcast.traffic.room_size = 25;
+    member.run(SECOND * 10);
+    let mut told = std::collections::BTreeSet::new();
+    for sequence in 1..=100 {
+        let message = member.message(1, 1, sequence);
+        member.handle(arrival(member.links[0], &message));
+        for output in member.run(SECOND / 50) {
+            if let Output::Send {
+                links,
+                frame: Frame::Positions(_),
+                ..
+            } = output
+            {
+                told.extend(links);
+            }
+        }
+    }
+    assert_eq!(told.len(), 6);
+}
