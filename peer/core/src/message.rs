@@ -25,7 +25,7 @@ pub struct LinkId(pub u64);
 pub const HOP_LIMIT: u8 = 64;
 
 /// A broadcast with a larger payload is never flooded, and counts as bulk data in the send queue.
-const BULK_THRESHOLD_BYTES: usize = 1024;
+pub(crate) const BULK_THRESHOLD_BYTES: usize = 1024;
 
 /// A signed envelope whose signature was checked, or that we signed ourselves.
 #[derive(Debug)]

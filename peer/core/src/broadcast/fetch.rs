@@ -19,7 +19,7 @@ use super::log::{Entry, Fetch, Log, Remote};
 use super::logs::KEPT_FOR;
 use super::{Broadcast, Output, class, send};
 use crate::count::add;
-use crate::message::LinkId;
+use crate::message::{LinkId, Signed};
 use crate::neighbors::{Link, Neighbors};
 use crate::rate::Rate;
 use crate::time::{Mono, Now, ms};
@@ -40,8 +40,8 @@ const MAX_AWAITED_HOPS: usize = 4;
 /// How long a WANT waits for its next message, on top of two round trips.
 const ANSWER_MARGIN: Duration = Duration::from_millis(400);
 
-/// The longest time that a WANT waits while its link answers other ones.
-const MAX_ANSWER_TIME: Duration = Duration::from_secs(10);
+/// The longest time that a WANT waits while its link answers other ones, or our line is congested.
+const MAX_ANSWER_TIME: Duration = Duration::from_secs(20);
 
 /// The wait before we ask a neighbour again doubles with each failure, up to this many times.
 const MAX_DOUBLINGS: u8 = 6;
@@ -143,7 +143,8 @@ impl Broadcast {
     /// When this WANT has failed.
     fn end_of(&self, now: Mono, neighbors: &Neighbors, fetch: Fetch) -> Mono {
         let served_at = self.outlets.get(&fetch.link).map(|outlet| outlet.served_at);
-        let since = (served_at.unwrap_or_default()).clamp(fetch.sent, fetch.sent + MAX_ANSWER_TIME);
+        let since = (served_at.unwrap_or_default().max(self.congested_until))
+            .clamp(fetch.sent, fetch.sent + MAX_ANSWER_TIME);
         let overload = match self.traffic.is_overloaded(now) {
             true => self.traffic.delay_under_overload(now),
             false => Duration::ZERO,
@@ -185,8 +186,10 @@ impl Broadcast {
         let is_missed = log.stuck_since.is_some_and(|at| at < self.relinks_until)
             && (log.remotes.values()).any(|remote| log.is_offered_by(remote));
         let is_awaited = !id.is_latest() && (is_missed || log.fetch.is_some_and(is_likely));
-        self.inbox
-            .set_awaited(id, is_awaited.then(|| log.clock_ms()));
+        self.inbox.set_awaited(
+            id,
+            is_awaited.then(|| log.last().map_or(0, Signed::clock_ms)),
+        );
         if let Some(log) = self.logs.get_mut(id)
             && std::mem::replace(&mut log.due, due) != due
         {
@@ -377,7 +380,7 @@ impl Broadcast {
         let Some(remote) = log.remotes.get_mut(&link) else {
             return;
         };
-        remote.was_asked = true;
+        remote.asked_through = remote.asked_through.max(want.through.min(remote.have));
         let is_next_batch = std::mem::take(&mut remote.has_more);
         log.fetch = Some(Fetch {
             link,

@@ -9,7 +9,7 @@ use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Chunk, Way};
 
 use super::inbox::Delivery;
-use super::log::{Entry, Remote, weight};
+use super::log::{Entry, weight};
 use super::strangers::Context;
 use super::{Arrival, Broadcast, Headline, Output, Refusal, our_time};
 use crate::count::add;
@@ -22,7 +22,7 @@ const MAX_QUEUE_TIME_MS: u64 = 60 * 1000;
 
 /// A fetched message is *missed*, and not merely delayed, if it is older than this plus four round
 /// trips.
-const MAX_DELAY: Duration = Duration::from_secs(1);
+pub(super) const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// After this time in the room, no message from before our start is still on its way to us.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
@@ -30,11 +30,6 @@ const SETTLING_TIME: Duration = Duration::from_secs(15);
 /// Whether a message's timestamp is close enough to `wall_ms`, allowing for `waited_ms` in a queue.
 const fn is_timely(wall_ms: u64, message: &Headline, waited_ms: u64) -> bool {
     wall_ms.abs_diff(message.time_ms) <= CLOCK_TOLERANCE_MS.saturating_add(waited_ms)
-}
-
-/// Whether a message was pushed, and has waited in a queue.
-const fn is_backlog(now: Now, way: Way) -> bool {
-    !way.is_fetched && way.born_ms.saturating_add(ms(MAX_DELAY)) < now.wall_ms
 }
 
 impl Broadcast {
@@ -81,7 +76,7 @@ impl Broadcast {
         let log = message.log.and_then(|id| self.logs.get(id));
         let remote = log.and_then(|log| log.remotes.get(&message.link));
         Context {
-            asked: message.way.is_fetched && remote.is_some_and(|remote| remote.was_asked),
+            asked: message.way.is_fetched && remote.is_some_and(|remote| remote.asked_through > 0),
             is_from_author: neighbors.is_run_of(message.link, message.origin, message.epoch),
             is_backed: log.is_some_and(|log| self.is_backed(log)),
             up_since: (neighbors.get(message.link).and_then(Link::up_since)).unwrap_or(now),
@@ -103,6 +98,7 @@ impl Broadcast {
             return add(&mut self.counters.rejected, 1);
         }
         let context = self.context(now, neighbors, &headline);
+        self.note_transfer(clocks, neighbors, &headline);
         let is_first = self.authors.note(now, &headline, context);
         let way = Way {
             // Each member forwards a message once, so it cannot loop. Dropping it at the hop limit
@@ -112,11 +108,6 @@ impl Broadcast {
             born_ms: our_time(clocks, neighbors, link, way.born_ms),
             is_fetched: context.asked,
         };
-        if is_backlog(clocks, way)
-            && let Some(outlet) = self.outlets.get_mut(&link)
-        {
-            outlet.backlog_until = now + MAX_DELAY * 2;
-        }
         let arrival = Arrival { link, way, message };
         // A bridged message shows only the route to its bridge, and nobody replies to a beacon.
         if !matches!(headline.kind, Kind::Bridged | Kind::Beacon) {
@@ -170,20 +161,7 @@ impl Broadcast {
         {
             outlet.hearsay = outlet.hearsay.saturating_sub(1);
         }
-        if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {
-            // A queue that skips messages has dropped them.
-            if remote.pushed == log.have && message.sequence > log.have.saturating_add(1) {
-                log.queued_until = Mono::ZERO;
-            }
-            remote.pushed = message.sequence;
-        }
-        // A slow line brings the next message although the neighbours have got further.
-        if (is_backlog(clocks, way) || (!way.is_fetched && message.is_large()))
-            && message.sequence == log.have.saturating_add(1)
-            && message.sequence < log.highest_claim()
-        {
-            log.queued_until = now + MAX_DELAY;
-        }
+        log.note_queue(clocks, neighbors, arrival);
         if message.sequence > log.top() {
             log.follow(message, way.cost, pusher);
         }
@@ -209,9 +187,6 @@ impl Broadcast {
         }
         self.store(clocks, id, message, way);
         if way.is_fetched {
-            if let Some(outlet) = self.outlets.get_mut(&link) {
-                outlet.served_at = now;
-            }
             let is_catching_up = is_missed || now < self.relinks_until;
             if is_wanted && !is_catching_up {
                 self.expect_losses(now);
@@ -351,6 +326,8 @@ impl Broadcast {
         let link = message.link;
         if refusal == Refusal::Duplicate {
             add(&mut self.counters.duplicates, 1);
+            self.note_transfer(now, neighbors, message);
+            self.note_needless_answer(now, neighbors, message);
             if let Some(id) = message.log.filter(|_| message.way.is_fetched) {
                 self.count_answer(now, id, link, 1);
                 self.review(now, neighbors, id);

@@ -45,6 +45,8 @@ pub struct Headline {
     pub sequence: u64,
     /// When the author sent the message, in milliseconds since 1970.
     pub time_ms: u64,
+    /// The length of the signed message.
+    pub bytes: usize,
 }
 
 impl Headline {
@@ -61,6 +63,7 @@ impl Headline {
             epoch: message.epoch,
             sequence: message.sequence,
             time_ms: message.time_ms,
+            bytes: message.bytes.len(),
         }
     }
 }

@@ -75,8 +75,8 @@ pub(super) struct Remote {
     pub(super) is_stale: bool,
     /// We ask this neighbour at this time, unless we have this number by then.
     pub(super) overdue: Option<(Mono, u64)>,
-    /// We have sent this neighbour a WANT, at any time.
-    pub(super) was_asked: bool,
+    /// The highest number that we have asked this neighbour for.
+    pub(super) asked_through: u64,
     /// Its last answer had no room for all that it has.
     pub(super) has_more: bool,
     /// How many WANT frames in a row have failed.
@@ -188,8 +188,11 @@ impl Log {
 
     /// This message, if we keep it although it is too old for the application.
     pub(super) fn unwanted(&self, number: u64) -> Option<&Entry> {
-        let entry = self.entries.get(self.index_of(number)?);
-        entry.filter(|_| self.wanted_from.is_none_or(|first| number < first))
+        (self.entry(number)).filter(|_| self.wanted_from.is_none_or(|first| number < first))
+    }
+
+    pub(super) fn entry(&self, number: u64) -> Option<&Entry> {
+        self.entries.get(self.index_of(number)?)
     }
 
     pub(super) fn keeps(&self, number: u64) -> bool {
@@ -214,13 +217,10 @@ impl Log {
         Some(next?.number().saturating_sub(1))
     }
 
-    /// The logical clock of the last message before the first gap.
-    pub(super) fn clock_ms(&self) -> u64 {
-        let last = self
-            .entries
-            .range(..self.index_after(self.have))
-            .next_back();
-        last.map_or(0, |entry| entry.message.clock_ms())
+    /// The last message before the first gap.
+    pub(super) fn last(&self) -> Option<&Signed> {
+        let at = self.index_after(self.have).checked_sub(1)?;
+        Some(&self.entries.get(at)?.message)
     }
 
     /// Whether a neighbour that we still trust has messages that we lack.

@@ -37,7 +37,7 @@
 //! - `incoming` accepts a message, within the rate limits of `authors` and `strangers`, and `inbox`
 //!   gives it to the application in order. `current` does that for values with `latest`.
 //! - `paths` chooses where it is pushed, by the load that `traffic` measures.
-//! - `positions` and `fetch` find and repair losses.
+//! - `positions` and `fetch` find and repair losses, which `queues` tells from delays.
 //! - `publisher`, `outgoing` and `handover` send our own messages and see them confirmed.
 //! - `large` transfers pieces.
 
@@ -55,6 +55,7 @@ mod outgoing;
 mod paths;
 mod positions;
 pub(crate) mod publisher;
+mod queues;
 mod strangers;
 #[cfg(test)]
 mod tests;
@@ -154,6 +155,8 @@ pub struct Broadcast {
     first_link: Option<Mono>,
     /// When a neighbour last pushed a new message of a log to us.
     pushed_at: Mono,
+    /// Until this time, our line is taken to be full of broadcasts that have piled up.
+    congested_until: Mono,
     /// Until this time we are finding links after we had none, and fetch without waiting.
     relinks_until: Mono,
     /// Until this time we expect more losses.
@@ -200,6 +203,7 @@ impl Broadcast {
             asks: TokenBucket::full(Mono::ZERO, ASK_RATE),
             first_link: None,
             pushed_at: Mono::ZERO,
+            congested_until: Mono::ZERO,
             relinks_until: Mono::ZERO,
             repairs_until: Mono::ZERO,
             outage_ms: 0,

@@ -95,6 +95,11 @@ impl Broadcast {
     /// Makes the neighbour on this link our source if its position shows a cheaper path.
     pub(super) fn consider_source(&mut self, now: Mono, id: LogId, link: LinkId) {
         let is_shunned = self.is_shunned(now, link);
+        let was_slow = |link| {
+            self.outlets
+                .get(&link)
+                .is_some_and(|outlet| outlet.was_slow(now))
+        };
         let Some(log) = self.logs.get_mut(id) else {
             return;
         };
@@ -104,7 +109,8 @@ impl Broadcast {
         let is_cheaper = log.remotes.get(&link).is_some_and(|remote| {
             remote.have >= path.rose_at && remote.cost.saturating_add(MIN_SAVING) <= cost
         });
-        if is_cheaper && path.is_stream && !is_shunned && path.source != Some(link) {
+        let is_slower = was_slow(link) && !path.source.is_some_and(was_slow);
+        if is_cheaper && path.is_stream && !is_shunned && !is_slower && path.source != Some(link) {
             let old = path.source.replace(link);
             path.owed_after = log.remotes.get(&link).map_or(0, |remote| remote.have);
             let unused = old.filter(|_| path.former.is_some());

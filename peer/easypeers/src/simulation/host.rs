@@ -115,6 +115,8 @@ struct Conditions {
     address: u32,
     /// How often its WebSockets were cut.
     cuts: u32,
+    /// The upstream bandwidth in bits per second, if it is below the line's.
+    uplink: Option<f64>,
 }
 
 #[derive(Debug)]
@@ -196,6 +198,10 @@ impl Host {
     pub(super) fn switch_tracker(&self, tracker: mpsc::Sender<DuplexStream>) {
         *self.0.tracker.lock().unwrap() = tracker;
         self.cut_websockets();
+    }
+
+    pub(crate) fn limit_uplink(&self, bits_per_second: f64) {
+        self.change(|conditions| conditions.uplink = Some(bits_per_second));
     }
 
     pub(crate) fn set_udp(&self, udp: Udp) {
@@ -472,8 +478,9 @@ impl Path {
         for (index, (host, _)) in self.hosts.iter().enumerate() {
             let line = host.0.line;
             let busy = &mut host.0.busy.lock().unwrap()[direction ^ index];
-            *busy =
-                now.max(*busy) + Duration::from_secs_f64(8.0 * bytes as f64 / line.bits_per_second);
+            let uplink = host.conditions().uplink.filter(|_| direction == index);
+            let time = 8.0 * bytes as f64 / uplink.unwrap_or(line.bits_per_second);
+            *busy = now.max(*busy) + Duration::from_secs_f64(time);
             sent_at = sent_at.max(*busy);
             room_at = room_at.max(busy.checked_sub(line.queue).unwrap_or(now));
         }

@@ -5,6 +5,7 @@ mod backlog;
 mod current;
 mod photos;
 mod room;
+mod slow_lines;
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

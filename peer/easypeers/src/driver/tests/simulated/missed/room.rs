@@ -1,7 +1,8 @@
 //! A room at the real tracker whose members can be stopped, and what each of them has read.
 
+use std::collections::HashMap;
 use std::net::Ipv4Addr;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -19,8 +20,10 @@ pub(super) struct Room {
     pub(super) tracker: RealTracker,
     pub(super) backend: Option<Arc<Backend>>,
     udp: Udp,
-    /// The bandwidth of the members that start from now on.
+    /// The bandwidth, latency and most links of the members that start from now on.
     pub(super) bits_per_second: AtomicU32,
+    pub(super) latency_ms: AtomicU64,
+    pub(super) max_peers: AtomicUsize,
     /// How many processes have started.
     runs: AtomicU64,
 }
@@ -54,6 +57,8 @@ fn play(udp: Udp, pass_lifetime: Option<Duration>, test: &(impl AsyncFn(&Room) +
             backend: pass_lifetime.map(|time| Arc::new(Backend::with_lifetime(time))),
             udp,
             bits_per_second: AtomicU32::new(100_000_000),
+            latency_ms: AtomicU64::new(15),
+            max_peers: AtomicUsize::new(Options::default().max_peers),
             runs: AtomicU64::new(0),
         };
         test(&room).await;
@@ -110,7 +115,7 @@ impl Room {
         change: impl FnOnce(&mut Options),
     ) -> Person {
         let host = self.tracker.host(Line {
-            latency: ms(15),
+            latency: ms(self.latency_ms.load(Ordering::Relaxed)),
             bits_per_second: self.bits_per_second.load(Ordering::Relaxed).into(),
             ..Line::default()
         });
@@ -121,6 +126,7 @@ impl Room {
             options.ice_servers = IceServers::Only(Vec::new());
             options.bind = vec![Ipv4Addr::LOCALHOST.into()];
             options.token = self.backend.clone().map(|backend| backend.token("missed"));
+            options.max_peers = self.max_peers.load(Ordering::Relaxed);
             change(options);
         });
         let process = Process::new(self.runs.fetch_add(1, Ordering::Relaxed), clock_ahead_ms);
@@ -145,8 +151,17 @@ struct Seen {
     /// The joins, the leaves and the beginnings of the values, each with its member.
     story: Vec<(PeerId, String)>,
     has_lagged: bool,
+    /// When each value came, by its channel and its beginning.
+    arrivals: HashMap<(Arc<str>, PeerId, String), Instant>,
     /// When each link came up.
     links: Vec<Instant>,
+}
+
+/// When each value of a [`stream`](Person::stream) was sent.
+pub(super) struct Sent {
+    channel: &'static str,
+    pub(super) author: PeerId,
+    times: Vec<Instant>,
 }
 
 pub(super) struct Person {
@@ -165,7 +180,12 @@ impl Person {
                 match event {
                     Event::Channel(batch) => {
                         for value in batch.messages.iter().cloned().map(Result::unwrap) {
-                            let beginning = text(value.clone()).chars().take(10).collect();
+                            let beginning: String = text(value.clone()).chars().take(10).collect();
+                            let number = beginning.trim().to_owned();
+                            (seen.arrivals).insert(
+                                (Arc::clone(&batch.name), value.from, number),
+                                Instant::now(),
+                            );
                             seen.story.push((value.from, beginning));
                             seen.values.push((Arc::clone(&batch.name), value));
                         }
@@ -241,6 +261,44 @@ impl Person {
             number.to_string()
         });
         futures_util::future::join_all(sends).await
+    }
+
+    /// Sends `count` numbered values of this many bytes, one after each `pause`.
+    pub(super) async fn stream(
+        &self,
+        channel: &'static str,
+        count: u32,
+        bytes: usize,
+        pause: Duration,
+    ) -> Sent {
+        let sends = (0..count).map(|number| async move {
+            sleep(pause * number).await;
+            let began = Instant::now();
+            self.send(
+                channel,
+                &(format!("{number:<10}") + &" ".repeat(bytes - 10)),
+            )
+            .await;
+            began
+        });
+        let times = futures_util::future::join_all(sends).await;
+        Sent {
+            channel,
+            author: self.peer.address(),
+            times,
+        }
+    }
+
+    /// The latency of each value that was sent. A missing one counts as an hour.
+    pub(super) fn latencies(&self, sent: &Sent) -> Vec<Duration> {
+        let seen = self.seen.lock().unwrap();
+        let latency = |(number, began): (usize, &Instant)| {
+            let arrival =
+                seen.arrivals
+                    .get(&(sent.channel.into(), sent.author, number.to_string()));
+            arrival.map_or(seconds(3600), |arrival| *arrival - *began)
+        };
+        sent.times.iter().enumerate().map(latency).collect()
     }
 
     pub(super) fn received(&self, channel: &str) -> Vec<Received<Value>> {

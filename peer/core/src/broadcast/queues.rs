@@ -1,0 +1,106 @@
+//! Tells messages that are queued on a slow line from lost ones.
+//!
+//! A member on a slow line is behind its neighbours although nothing is lost. If it fetched what it
+//! lacks, the second copies would share that line, and it would never catch up. So it puts a WANT
+//! off while late messages keep coming, and waits longer for an answer.
+
+use std::time::Duration;
+
+use easypeers_proto::wire::frame::Way;
+
+use super::incoming::MAX_DELAY;
+use super::log::{Log, Remote};
+use super::positions::Outlet;
+use super::{Arrival, Broadcast, Headline, our_time};
+use crate::message::{BULK_THRESHOLD_BYTES, Signed};
+use crate::neighbors::Neighbors;
+use crate::time::{Mono, Now, ms};
+
+/// The slow line may be a forwarder's. Up to this many bytes that it owes us are therefore fetched
+/// from another neighbour, which then replaces it.
+const MAX_TRIAL_BYTES: u64 = 24 << 10;
+
+/// How long a link counts as slow after messages have piled up on it.
+const SLOW_LINK_TIME: Duration = Duration::from_secs(30);
+
+/// Whether a message was pushed, and has waited in a queue.
+const fn is_backlog(now: Now, way: Way) -> bool {
+    !way.is_fetched && way.born_ms.saturating_add(ms(MAX_DELAY)) < now.wall_ms
+}
+
+/// How long the slowest line that we allow for, of 48 kbit/s, takes for this many bytes.
+const fn slowest_transfer(bytes: usize) -> Duration {
+    Duration::from_millis(bytes as u64 / 6)
+}
+
+/// The longest pause between two queued messages of this size.
+fn longest_pause(neighbors: &Neighbors, bytes: usize) -> Duration {
+    MAX_DELAY.max(slowest_transfer(bytes)) + neighbors.median_round_trip() * 2
+}
+
+impl Outlet {
+    pub(super) fn was_slow(&self, now: Mono) -> bool {
+        self.backlog_until > now.saturating_sub(SLOW_LINK_TIME)
+    }
+}
+
+impl Log {
+    /// Notes whether the messages that we lack are queued behind this new one.
+    pub(super) fn note_queue(&mut self, now: Now, neighbors: &Neighbors, arrival: &Arrival) {
+        let (way, message) = (arrival.way, &arrival.message);
+        let is_next = message.sequence == self.have.saturating_add(1);
+        let overtakes = !message.is_large() && self.last().is_some_and(Signed::is_large);
+        // A queue that skips messages has dropped them, unless a small one overtakes large ones.
+        if let Some(remote) = (self.remotes).get_or_insert_with(arrival.link, Remote::default)
+            && std::mem::replace(&mut remote.pushed, message.sequence) == self.have
+            && !(is_next || overtakes)
+        {
+            self.queued_until = Mono::ZERO;
+        }
+        let lacking = self.highest_claim().saturating_sub(message.sequence);
+        let is_bulk = !way.is_fetched && message.is_large() && lacking > 0;
+        let is_worth_waiting = neighbors.is_run_of(arrival.link, message.origin, message.epoch)
+            || lacking.saturating_mul(message.bytes.len() as u64) > MAX_TRIAL_BYTES;
+        if is_next && is_worth_waiting && (is_bulk || is_backlog(now, way)) {
+            self.queued_until = now.mono + longest_pause(neighbors, message.bytes.len());
+        }
+    }
+}
+
+impl Broadcast {
+    /// Notes that an answer to a WANT may be queued behind this message, which is new or not.
+    pub(super) fn note_transfer(&mut self, now: Now, neighbors: &Neighbors, message: &Headline) {
+        let mut way = message.way;
+        way.born_ms = our_time(now, neighbors, message.link, way.born_ms);
+        match self.outlets.get_mut(&message.link) {
+            Some(outlet) if way.is_fetched => outlet.served_at = now.mono,
+            Some(outlet) if is_backlog(now, way) => outlet.backlog_until = now.mono + MAX_DELAY * 2,
+            _ => return,
+        }
+        if message.bytes > BULK_THRESHOLD_BYTES {
+            let until = now.mono + slowest_transfer(message.bytes);
+            self.congested_until = self.congested_until.max(until);
+        }
+    }
+
+    /// Puts the next WANT off if this duplicate is a late answer to a needless one.
+    pub(super) fn note_needless_answer(
+        &mut self,
+        now: Now,
+        neighbors: &Neighbors,
+        message: &Headline,
+    ) {
+        let born_ms = our_time(now, neighbors, message.link, message.way.born_ms);
+        if message.way.is_fetched
+            && born_ms.saturating_add(ms(MAX_DELAY)) < now.wall_ms
+            && let Some(log) = message.log.and_then(|id| self.logs.get_mut(id))
+            // A copy of a fetched message shows no queue of pushed ones.
+            && log.entry(message.sequence).is_some_and(|entry| !entry.way.is_fetched)
+            && let Some(remote) = log.remotes.get_mut(&message.link)
+            && (remote.pushed.saturating_add(1)..=remote.asked_through).contains(&message.sequence)
+        {
+            remote.pushed = message.sequence;
+            log.queued_until = now.mono + longest_pause(neighbors, message.bytes);
+        }
+    }
+}

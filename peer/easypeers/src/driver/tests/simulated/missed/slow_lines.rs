@@ -1,0 +1,103 @@
+//! One member has a slow or long line. It must not download messages twice, or delay the others.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all, join3};
+use tokio::time::sleep;
+
+use super::super::{ms, seconds};
+use super::room::{Person, Sent, on_both_transports};
+
+fn slowest(reader: &Person, sent: &Sent) -> Duration {
+    reader.latencies(sent).into_iter().max().unwrap()
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_reader_at_250_kilobits_catches_up_after_a_burst_a_freeze_or_an_absence() {
+    for (links, bytes, pause) in [(6, 15_000, 1000), (3, 3000, 200)] {
+        for trouble in ["burst", "freeze", "absence"] {
+            on_both_transports(None, async |room| {
+                room.max_peers.store(links, Relaxed);
+                let others: [Person; 6] = room.fill().await;
+                room.bits_per_second.store(250_000, Relaxed);
+                let dora = room.join(6).await;
+                sleep(seconds(20)).await;
+                let near = dora.peer.peers();
+                let is_far =
+                    |other: &&Person| near.iter().all(|peer| peer.address != other.peer.address());
+                let anna = others.iter().find(is_far).unwrap_or(&others[0]);
+                let (count, before) = (60_000 / pause, dora.peer.stats().bytes_received);
+                let burst = if trouble == "burst" { count / 10 } else { 0 };
+                let make_trouble = async {
+                    sleep(seconds(3)).await;
+                    anna.stream("burst", burst, bytes, ms(1)).await;
+                    match trouble {
+                        "freeze" => dora.process.set_stopped(true),
+                        "absence" => dora.go_away(),
+                        _ => return,
+                    }
+                    sleep(seconds(if trouble == "freeze" { 4 } else { 15 })).await;
+                    dora.come_back();
+                };
+                let stream = anna.stream("stream", count, bytes, ms(pause.into()));
+                let (sent, ()) = join(stream, make_trouble).await;
+                sleep(seconds(2)).await;
+                let latency = dora.latencies(&sent).pop().unwrap();
+                let copies = (dora.peer.stats().bytes_received - before) as f64
+                    / f64::from(burst + count)
+                    / (bytes + 250) as f64;
+                let case = format!("{links} links, {trouble}: {latency:?}, {copies} copies");
+                assert!(latency < seconds(2) && copies < 1.5, "{case}");
+                assert!(slowest(&dora, &sent) < seconds(30), "{case}");
+            });
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_forwarder_with_a_slow_uplink_delays_the_others_by_less_than_a_second() {
+    for (slow, bits_per_second) in [(1, 160_000.0), (3, 64_000.0)] {
+        on_both_transports(None, async |room| {
+            room.max_peers.store(3, Relaxed);
+            let mut people = Vec::from(room.fill::<8>().await);
+            sleep(seconds(40)).await;
+            let slow = people.remove(slow);
+            slow.host.limit_uplink(bits_per_second);
+            let streams = (people.iter()).map(|author| author.stream("a", 60, 2000, ms(200)));
+            let streams = join_all(streams).await;
+            sleep(seconds(1)).await;
+            for reader in &people {
+                for sent in (streams.iter()).filter(|sent| sent.author != reader.peer.address()) {
+                    let latency = slowest(reader, sent);
+                    assert!(latency < seconds(1), "{latency:?}");
+                }
+            }
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_reader_on_a_long_line_does_not_fetch_the_values_that_small_ones_have_overtaken() {
+    on_both_transports(None, async |room| {
+        let [ben, _chloe, _dora] = room.fill().await;
+        room.latency_ms.store(600, Relaxed);
+        let anna = room.join(3).await;
+        sleep(seconds(20)).await;
+        let before = anna.peer.stats().bytes_received;
+        let work = async |author: &Person| {
+            let chat = author.stream("chat", 20, 50, ms(300));
+            let photos = author.stream("photos", 3, 200_000, seconds(2));
+            join3(chat, photos, author.stream("strokes", 300, 2000, ms(5))).await
+        };
+        let (_, (chat, photos, strokes)) = join(work(&anna), work(&ben)).await;
+        sleep(seconds(20)).await;
+        assert!(slowest(&anna, &chat) < ms(2500));
+        assert!(slowest(&anna, &photos).max(slowest(&anna, &strokes)) < seconds(15));
+        let copies = (anna.peer.stats().bytes_received - before) as f64 / 1_200_000.0;
+        assert!(copies < 1.12, "{copies}");
+    });
+}
