@@ -15,10 +15,10 @@ mod outgoing;
 mod queries;
 mod throttling;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use easypeers_core::map::Map;
 use easypeers_core::mesh::{LinkId, Mesh};
 use easypeers_core::peer::signatures::Signatures;
 use easypeers_core::session::Credentials;
@@ -91,7 +91,7 @@ impl Entry {
 /// All links.
 #[derive(Debug)]
 pub(super) struct LinkTable {
-    links: BTreeMap<LinkId, Entry>,
+    links: Map<LinkId, Entry>,
     /// The last `LinkId` that was assigned.
     last: u64,
     credentials: Arc<Credentials>,
@@ -115,7 +115,7 @@ impl LinkTable {
         events: mpsc::Sender<(LinkId, FromLink)>,
     ) -> Self {
         Self {
-            links: BTreeMap::new(),
+            links: Map::default(),
             last: 0,
             credentials,
             limits: options.limits,
