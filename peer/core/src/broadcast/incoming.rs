@@ -405,6 +405,8 @@ impl Broadcast {
         };
         if log.fetch.is_some_and(is_end) {
             self.settle_fetch(now.mono, neighbors, id, false);
+        } else if !id.is_latest() {
+            self.count_answer(now, id, message.link, 1);
         }
         self.review(now, neighbors, id);
     }

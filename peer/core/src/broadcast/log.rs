@@ -22,7 +22,8 @@ const TOLERATED_FAILURES: u8 = 2;
 /// The most messages and bytes in one answer to a WANT. It has at least one message.
 const MAX_ANSWER: (usize, usize) = (256, 128 << 10);
 
-/// The most small messages and bytes that an answer takes along from behind a backlog of large ones.
+/// The most small messages and bytes that an answer takes along from behind a backlog of large
+/// ones.
 const MAX_PREVIEW: (usize, usize) = (128, 32 << 10);
 
 /// The most messages and bytes from before its start that a newcomer gets of each log. It keeps

@@ -179,8 +179,8 @@ impl Broadcast {
         }
     }
 
-    /// Counts a new broadcast. If it makes the room busy, the links give up the late turns that they
-    /// got while the room was quiet.
+    /// Counts a new broadcast. If it makes the room busy, the links give up the late turns that
+    /// they got while the room was quiet.
     pub(super) fn note_traffic(&mut self, now: Mono, message: &Signed) {
         let was_busy = self.traffic.is_busy(now);
         self.traffic.note(now, message.is_large());

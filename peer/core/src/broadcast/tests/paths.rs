@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_proto::wire::frame::{Frame, Wish};
+use easypeers_proto::wire::frame::{Frame, Positions, Wish};
 
-use super::{Member, SECOND, arrival, as_want, delivered, missed, position, positions};
-use crate::broadcast::Output;
+use super::{Member, SECOND, arrival, as_want, delivered, gossip, missed, position, positions};
+use crate::broadcast::{Input, Output};
 use crate::message::{LinkId, Signed};
 
 /// An overloaded member with two links, and nine messages of one author. The first link has pushed
@@ -111,4 +111,31 @@ fn all_neighbours_soon_get_positions_when_a_quiet_large_room_becomes_busy() {
         }
     }
     assert_eq!(told.len(), 6);
+}
+
+#[test]
+fn an_answer_with_a_message_that_is_too_old_does_not_count_against_its_sender() {
+    let mut member = Member::new(2, 1);
+    let link = member.links[0];
+    let too_old = member.message(1, 1, 1);
+    member.run(SECOND * 400);
+    let (recent, log) = (member.message(1, 1, 2), too_old.log.unwrap());
+    member.handle(positions(link, vec![position(log, 2)], false));
+    let asks = |_| {
+        member
+            .run(SECOND / 20)
+            .iter()
+            .any(|output| as_want(output).is_some())
+    };
+    assert!((0..20).any(asks));
+    member.handle(gossip(link, &too_old, 1, true));
+    member.handle(gossip(link, &recent, 1, true));
+    let end = Positions {
+        list: vec![position(log, 2)],
+        answers: Some(2),
+        ..Positions::default()
+    };
+    member.handle(Input::Positions(link, end));
+    assert!(member.broadcast.logs.get(log).unwrap().fetch.is_none());
+    assert!(!member.broadcast.is_shunned(member.now, link));
 }
