@@ -32,6 +32,7 @@ async fn a_tab_in_three_rooms_stays_in_all_of_them_when_its_network_changes() {
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_class_on_the_fallback_replaces_a_host_that_has_vanished_and_loses_no_line() {
+    tracker::seed_choices(crate::simulation::chance::test_seed());
     let tracker = RealTracker::start(|_| {});
     let room = Room::new(&tracker, "class", Udp::Blocked);
     let people = room.fill(14, seconds(30)).await;
