@@ -80,6 +80,11 @@ fn round_trip(neighbors: &Neighbors, link: LinkId) -> Duration {
     known.unwrap_or(DEFAULT_ROUND_TRIP).min(longest)
 }
 
+/// How long a WANT takes on this link if no line is slow.
+pub(super) fn answer_time(neighbors: &Neighbors, link: LinkId) -> Duration {
+    round_trip(neighbors, link) * 2 + ANSWER_MARGIN
+}
+
 impl Broadcast {
     pub(super) fn is_shunned(&self, now: Mono, link: LinkId) -> bool {
         (self.outlets.get(&link)).is_some_and(|outlet| now < outlet.shunned_until)
@@ -141,15 +146,19 @@ impl Broadcast {
     }
 
     /// When this WANT has failed.
-    fn end_of(&self, now: Mono, neighbors: &Neighbors, fetch: Fetch) -> Mono {
+    fn end_of(&self, now: Mono, neighbors: &Neighbors, log: &Log, fetch: Fetch) -> Mono {
         let served_at = self.outlets.get(&fetch.link).map(|outlet| outlet.served_at);
-        let since = (served_at.unwrap_or_default().max(self.congested_until))
-            .clamp(fetch.sent, fetch.sent + MAX_ANSWER_TIME);
+        // Just after our return, we do not know yet how slow our line is.
+        let may_be_slow = fetch.count.is_some() || log.last().is_some_and(Signed::is_large);
+        let returning = may_be_slow.then_some(self.relinks_until);
+        let busy_until = served_at.max(returning).unwrap_or_default();
+        let busy_until = busy_until.max(self.congested_until).max(log.queued_until);
+        let since = busy_until.clamp(fetch.sent, fetch.sent + MAX_ANSWER_TIME);
         let overload = match self.traffic.is_overloaded(now) {
             true => self.traffic.delay_under_overload(now),
             false => Duration::ZERO,
         };
-        since + round_trip(neighbors, fetch.link) * 2 + ANSWER_MARGIN + overload
+        since + answer_time(neighbors, fetch.link) + overload
     }
 
     /// Does what is due for one log, and sets its next timer. Call it whenever the log or a
@@ -172,7 +181,7 @@ impl Broadcast {
             return;
         };
         let next_want = match log.fetch {
-            Some(fetch) => Some(self.end_of(now, neighbors, fetch)),
+            Some(fetch) => Some(self.end_of(now, neighbors, log, fetch)),
             None => (self.next_to_ask(now, neighbors, id, log)).map(|(_, due)| due),
         };
         let end = self.end_of_patience(clocks, neighbors, id, log);
@@ -219,7 +228,7 @@ impl Broadcast {
         };
         if fetch.through <= log.have || (!id.is_latest() && fetch.is_answered()) {
             self.settle_fetch(now, neighbors, id, true);
-        } else if now >= self.end_of(now, neighbors, fetch) {
+        } else if now >= self.end_of(now, neighbors, log, fetch) {
             self.settle_fetch(now, neighbors, id, false);
             self.shun(now, fetch.link);
         }
@@ -310,7 +319,8 @@ impl Broadcast {
             // A neighbour's own messages are exempt from the limits on strangers.
             let is_own =
                 |link: &Link| LogId::new(link.peer, link.said().epoch, id.is_latest()) == id;
-            let is_refused = is_refused && !neighbors.get(*link).is_some_and(is_own);
+            let is_author = neighbors.get(*link).is_some_and(is_own);
+            let is_refused = is_refused && !is_author;
             let delay = self.is_shunned(now, *link).then_some(SHUNNED_DELAY);
             let allowed = match self.outlets.get(link)?.wants.has(now, WANT_RATE) {
                 _ if is_refused && !is_backed => later(RETRY_TIME * 8),
@@ -325,7 +335,10 @@ impl Broadcast {
                 _ => overdue,
             };
             // A second copy would have to share the slow line, and we would never catch up.
-            let due = due.max(log.queued_until.min(overdue + MAX_QUEUE_WAIT));
+            let due = due.max(
+                log.queued_until(remote, is_author)
+                    .min(overdue + MAX_QUEUE_WAIT),
+            );
             let due = (due + delay.unwrap_or_default()).max(allowed);
             // Among those that are due, prefer one that has all of the gap.
             let rank = (due.max(now), delay, remote.dropped.max(log.have));
@@ -380,6 +393,7 @@ impl Broadcast {
         let Some(remote) = log.remotes.get_mut(&link) else {
             return;
         };
+        remote.asked_at = now;
         remote.asked_through = remote.asked_through.max(want.through.min(remote.have));
         let is_next_batch = std::mem::take(&mut remote.has_more);
         log.fetch = Some(Fetch {
@@ -584,26 +598,34 @@ impl Broadcast {
             return 0;
         };
         let first_free = log.remotes.get(&link).map_or(0, |remote| remote.served.end);
-        let entries = log.answer(want).0.into_iter();
+        let entries = log.answer(want, true).0.into_iter();
         let repeated = entries.take_while(|entry| entry.number() < first_free);
         repeated.map(|entry| entry.message.bytes.len()).sum()
     }
 
     /// Answers a WANT.
-    pub(super) fn on_want(&mut self, clocks: Now, link: LinkId, want: &Want) {
+    pub(super) fn on_want(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        link: LinkId,
+        want: &Want,
+    ) {
         let Some(log) = self.logs.get_mut(want.log) else {
             return;
         };
         let oldest_ms = clocks.wall_ms.saturating_sub(ms(KEPT_FOR));
         log.trim(|_, oldest| !want.log.is_latest() && oldest.way.born_ms < oldest_ms);
-        let (mut entries, through) = log.answer(want);
+        let (previewed, quick_until) = (log.remotes.get(&link)).map_or((0, Mono::ZERO), |remote| {
+            (remote.previewed, remote.quick_until)
+        });
+        let (mut entries, through) = log.answer(want, clocks.mono < quick_until);
         let through = if entries.is_empty() {
             log.have
         } else {
             through
         };
         let first = entries.first().map(|entry| entry.number());
-        let previewed = log.remotes.get(&link).map_or(0, |remote| remote.previewed);
         if !want.log.is_latest() && entries.iter().any(|entry| entry.message.is_large()) {
             entries.extend(log.preview(through.max(previewed), want.through));
         }
@@ -626,11 +648,11 @@ impl Broadcast {
             });
         }
         if let Some(first) = first
-            && let Some(Remote {
-                served, previewed, ..
-            }) = log.remotes.get_or_insert_with(link, Remote::default)
+            && let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default)
         {
-            *previewed = last.max(*previewed);
+            remote.previewed = last.max(previewed);
+            remote.quick_until = clocks.mono + answer_time(neighbors, link);
+            let served = &mut remote.served;
             if first > served.end {
                 served.start = first;
             }

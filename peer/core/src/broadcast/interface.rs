@@ -46,7 +46,7 @@ pub struct Headline {
     /// When the author sent the message, in milliseconds since 1970.
     pub time_ms: u64,
     /// The length of the signed message.
-    pub bytes: usize,
+    pub bytes: u32,
 }
 
 impl Headline {
@@ -63,7 +63,7 @@ impl Headline {
             epoch: message.epoch,
             sequence: message.sequence,
             time_ms: message.time_ms,
-            bytes: message.bytes.len(),
+            bytes: message.bytes.len() as u32,
         }
     }
 }

@@ -22,6 +22,9 @@ const TOLERATED_FAILURES: u8 = 2;
 /// The most messages and bytes in one answer to a WANT. It has at least one message.
 const MAX_ANSWER: (usize, usize) = (256, 128 << 10);
 
+/// An answer with large messages ends at this many bytes, unless the last one has arrived quickly.
+const MAX_SLOW_ANSWER_BYTES: usize = 32 << 10;
+
 /// The most small messages and bytes that an answer takes along from behind a backlog of large
 /// ones.
 const MAX_PREVIEW: (usize, usize) = (128, 32 << 10);
@@ -67,6 +70,8 @@ pub(super) struct Remote {
     pub(super) pushed: u64,
     /// The latest run of consecutive messages that the neighbour has fetched from us.
     pub(super) served: Range<u64>,
+    /// A WANT before this time shows that our last answer has arrived quickly.
+    pub(super) quick_until: Mono,
     /// The last small message that it has had ahead of its turn.
     pub(super) previewed: u64,
     /// The cost of the path from the author through this neighbour to us.
@@ -76,7 +81,8 @@ pub(super) struct Remote {
     pub(super) is_stale: bool,
     /// We ask this neighbour at this time, unless we have this number by then.
     pub(super) overdue: Option<(Mono, u64)>,
-    /// The highest number that we have asked this neighbour for.
+    /// When we last asked this neighbour, and the highest number that we have asked for.
+    pub(super) asked_at: Mono,
     pub(super) asked_through: u64,
     /// Its last answer had no room for all that it has.
     pub(super) has_more: bool,
@@ -116,6 +122,8 @@ pub(super) struct Path {
     /// A source that had the next message and did not send it. That is a fault unless the message
     /// is old or has ended the stream.
     pub(super) suspect: Option<LinkId>,
+    /// Until this time, our own log takes the shared paths to spare our uplink.
+    pub(super) shared_until: Mono,
     /// The cost of the path by which the newest message came.
     pub(super) cost: u32,
     /// The number of the last message that cost more than the one before it. A neighbour's cost
@@ -337,7 +345,7 @@ impl Log {
 
     /// The messages with which we answer a WANT, and the number up to which that answer is all that
     /// we have.
-    pub(super) fn answer(&self, want: &Want) -> (Vec<&Entry>, u64) {
+    pub(super) fn answer(&self, want: &Want, is_quick: bool) -> (Vec<&Entry>, u64) {
         let through = want.through.min(self.have);
         let first = self.index_after(want.after.max(self.dropped));
         let part = self
@@ -347,7 +355,10 @@ impl Log {
         let old = part.clone().take_while(is_old).count();
         let tail = count_within(part.clone().take(old).rev(), MAX_TAIL);
         let rest = part.skip(old.saturating_sub(tail));
-        let count = count_within(rest.clone(), MAX_ANSWER);
+        let mut count = count_within(rest.clone(), MAX_ANSWER);
+        if !is_quick && (rest.clone().take(count)).any(|entry| entry.message.is_large()) {
+            count = count_within(rest.clone(), (count, MAX_SLOW_ANSWER_BYTES));
+        }
         let next = rest.clone().nth(count);
         let through = next.map_or(through, |next| next.number().saturating_sub(1));
         (rest.take(count).collect(), through)

@@ -155,7 +155,7 @@ pub struct Broadcast {
     first_link: Option<Mono>,
     /// When a neighbour last pushed a new message of a log to us.
     pushed_at: Mono,
-    /// Until this time, our line is taken to be full of broadcasts that have piled up.
+    /// Until this time, our line is taken to be full of late answers.
     congested_until: Mono,
     /// Until this time we are finding links after we had none, and fetch without waiting.
     relinks_until: Mono,
@@ -233,7 +233,7 @@ impl Broadcast {
                 self.push(now, neighbors, &message, way, Some(link), false);
             }
             Input::Positions(link, frame) => self.on_positions(clocks, neighbors, link, &frame),
-            Input::Want(link, want) => self.on_want(clocks, link, &want),
+            Input::Want(link, want) => self.on_want(clocks, neighbors, link, &want),
             Input::ChunkRequest(link, request) => {
                 self.on_chunk_request(clocks, neighbors, link, &request)
             }
@@ -412,7 +412,9 @@ impl Broadcast {
         }
         self.remember_promises(now, link);
         self.logs.by_id.retain(|id, log| {
-            log.remotes.remove(&link);
+            if (log.remotes.remove(&link)).is_some_and(|remote| remote.pushed >= log.have) {
+                log.queued_until = Mono::ZERO;
+            }
             if log.fetch.take_if(|fetch| fetch.link == link).is_some() {
                 self.inbox.set_awaited(*id, None);
             }

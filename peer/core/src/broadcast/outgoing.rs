@@ -84,8 +84,10 @@ impl Broadcast {
                 return;
             };
             let message = pending.message;
+            let log = message.log.and_then(|id| self.logs.get_mut(id));
             let way = Way {
                 born_ms: clocks.wall_ms,
+                cost: log.map_or(0, |log| log.own_cost(clocks, neighbors)),
                 ..Way::default()
             };
             if message.is_manifest() {
@@ -113,7 +115,7 @@ impl Broadcast {
     ) {
         if let Some(log) = self.logs.get_or_add(id) {
             (log.author, log.is_own) = (Some(message.origin), true);
-            log.follow(message, 0, None);
+            log.follow(message, way.cost, None);
         }
         self.store(clocks, id, message, way);
         if let Some(log) = self.logs.get_mut(id).filter(|_| id.is_latest()) {

@@ -23,6 +23,9 @@ use crate::time::Mono;
 /// An author keeps sending if its messages are at most this far apart.
 const MAX_STREAM_GAP_MS: u64 = 10_000;
 
+/// A message with this cost takes the shared paths, because its author has a slow uplink.
+pub(super) const SHARED_COST: u32 = 1 << 20;
+
 /// A path must cost this much less than the present one to replace it. A fast link costs 4.
 const MIN_SAVING: u32 = 2;
 
@@ -46,7 +49,7 @@ impl Log {
             path.rose_at = message.sequence;
         }
         path.cost = cost;
-        path.is_stream = continues_stream(message);
+        path.is_stream = continues_stream(message) && cost < SHARED_COST;
         if path.is_stream {
             path.source = path.source.or(pusher);
         } else {
@@ -80,7 +83,14 @@ impl Broadcast {
             // Through a tracker, a second copy is hardly faster, and the operator pays for it.
             let floods = ignores_load || (may_flood && !link.is_through_tracker());
             let remote = log.and_then(|log| log.remotes.get(id));
+            // All neighbours of a member that has just returned count as its links in the tree.
+            let is_returning = self
+                .outlets
+                .get(id)
+                .is_some_and(|outlet| now < outlet.new_until)
+                && remote.is_some_and(|remote| remote.have.saturating_add(1) < message.sequence);
             let is_wanted = match remote.map_or(Wish::Open, |remote| remote.wish) {
+                Wish::Open if is_returning && from.is_some() && message.is_large() => must_flood,
                 Wish::Open => self.tree.has(*id) || must_flood || (floods && !message.is_large()),
                 wish => wish == Wish::Send,
             };

@@ -18,7 +18,7 @@ use easypeers_proto::wire::frame::{Position, Positions};
 use super::fetch::WANT_RATE;
 use super::log::{Log, Remote};
 use super::outgoing::witness;
-use super::{Broadcast, our_time, send};
+use super::{Broadcast, RELINK_TIME, our_time, send};
 use crate::budget::HEARSAY;
 use crate::count::add;
 use crate::message::{LinkId, Signed};
@@ -55,6 +55,8 @@ pub(super) struct Outlet {
     stale: Vec<LogId>,
     pub(super) due: Option<Mono>,
     told_at: Option<Mono>,
+    /// Until this time, the link is new.
+    pub(super) new_until: Mono,
     /// If we withhold logs from the neighbour, our estimate of its start.
     withheld_before: Option<Mono>,
     /// Since when the neighbour has followed all logs, by our clock.
@@ -107,6 +109,7 @@ impl Broadcast {
             stale: Vec::new(),
             due: Some(now),
             told_at: None,
+            new_until: now + RELINK_TIME,
             withheld_before: withholds.then_some(started),
             complete_since_ms: None,
             hearsay: 0,

@@ -3,13 +3,18 @@
 //! A member on a slow line is behind its neighbours although nothing is lost. If it fetched what it
 //! lacks, the second copies would share that line, and it would never catch up. So it puts a WANT
 //! off while late messages keep coming, and waits longer for an answer.
+//!
+//! An author whose uplink cannot carry a copy for each neighbour returns to the shared paths, on
+//! which it sends fewer. It says so with a cost of `SHARED_COST`, which every member passes on.
 
 use std::time::Duration;
 
 use easypeers_proto::wire::frame::Way;
 
+use super::fetch::answer_time;
 use super::incoming::MAX_DELAY;
 use super::log::{Log, Remote};
+use super::paths::SHARED_COST;
 use super::positions::Outlet;
 use super::{Arrival, Broadcast, Headline, our_time};
 use crate::message::{BULK_THRESHOLD_BYTES, Signed};
@@ -23,18 +28,21 @@ const MAX_TRIAL_BYTES: u64 = 24 << 10;
 /// How long a link counts as slow after messages have piled up on it.
 const SLOW_LINK_TIME: Duration = Duration::from_secs(30);
 
+/// How long an author with a slow uplink stays on the shared paths.
+const SLOW_UPLINK_TIME: Duration = Duration::from_secs(120);
+
 /// Whether a message was pushed, and has waited in a queue.
 const fn is_backlog(now: Now, way: Way) -> bool {
     !way.is_fetched && way.born_ms.saturating_add(ms(MAX_DELAY)) < now.wall_ms
 }
 
 /// How long the slowest line that we allow for, of 48 kbit/s, takes for this many bytes.
-const fn slowest_transfer(bytes: usize) -> Duration {
+const fn slowest_transfer(bytes: u32) -> Duration {
     Duration::from_millis(bytes as u64 / 6)
 }
 
 /// The longest pause between two queued messages of this size.
-fn longest_pause(neighbors: &Neighbors, bytes: usize) -> Duration {
+fn longest_pause(neighbors: &Neighbors, bytes: u32) -> Duration {
     MAX_DELAY.max(slowest_transfer(bytes)) + neighbors.median_round_trip() * 2
 }
 
@@ -45,6 +53,34 @@ impl Outlet {
 }
 
 impl Log {
+    /// The cost with which the next message of our own log starts. The uplink counts as slow if a
+    /// large message is late at all of several neighbours.
+    pub(super) fn own_cost(&mut self, now: Now, neighbors: &Neighbors) -> u32 {
+        let max_age_ms = ms(MAX_DELAY + neighbors.median_round_trip() * 2);
+        let confirmed = self.remotes.values().map(|remote| remote.have).max();
+        if let Some(next) = confirmed.and_then(|have| self.entry(have.saturating_add(1)))
+            && next.message.is_large()
+            && next.way.born_ms.saturating_add(max_age_ms) < now.wall_ms
+            && self.remotes.len() > 1
+        {
+            self.path.shared_until = now.mono + SLOW_UPLINK_TIME;
+        }
+        if now.mono < self.path.shared_until {
+            SHARED_COST
+        } else {
+            0
+        }
+    }
+
+    /// Until when we expect the messages that this neighbour has and we lack to come by themselves.
+    /// An author with a slow uplink is always ahead, and must not send a copy to each neighbour.
+    pub(super) fn queued_until(&self, remote: &Remote, is_author: bool) -> Mono {
+        match is_author && remote.cost >= SHARED_COST && !remote.has_more {
+            true => self.queued_until.max(self.changed + MAX_DELAY * 2),
+            false => self.queued_until,
+        }
+    }
+
     /// Notes whether the messages that we lack are queued behind this new one.
     pub(super) fn note_queue(&mut self, now: Now, neighbors: &Neighbors, arrival: &Arrival) {
         let (way, message) = (arrival.way, &arrival.message);
@@ -62,7 +98,7 @@ impl Log {
         let is_worth_waiting = neighbors.is_run_of(arrival.link, message.origin, message.epoch)
             || lacking.saturating_mul(message.bytes.len() as u64) > MAX_TRIAL_BYTES;
         if is_next && is_worth_waiting && (is_bulk || is_backlog(now, way)) {
-            self.queued_until = now.mono + longest_pause(neighbors, message.bytes.len());
+            self.queued_until = now.mono + longest_pause(neighbors, message.bytes.len() as u32);
         }
     }
 }
@@ -75,9 +111,13 @@ impl Broadcast {
         match self.outlets.get_mut(&message.link) {
             Some(outlet) if way.is_fetched => outlet.served_at = now.mono,
             Some(outlet) if is_backlog(now, way) => outlet.backlog_until = now.mono + MAX_DELAY * 2,
-            _ => return,
+            _ => {}
         }
-        if message.bytes > BULK_THRESHOLD_BYTES {
+        let log = message.log.and_then(|id| self.logs.get(id));
+        let asked_at = log.and_then(|log| Some(log.remotes.get(&message.link)?.asked_at));
+        let is_late =
+            asked_at.is_some_and(|at| now.mono > at + answer_time(neighbors, message.link));
+        if way.is_fetched && is_late && message.bytes as usize > BULK_THRESHOLD_BYTES {
             let until = now.mono + slowest_transfer(message.bytes);
             self.congested_until = self.congested_until.max(until);
         }

@@ -94,7 +94,7 @@ fn read_gossip(
         epoch: draft.epoch,
         sequence: draft.sequence,
         time_ms: draft.time_ms,
-        bytes: bytes.len(),
+        bytes: bytes.len() as u32,
     };
     if let Some(refusal) = mesh.refusal(now, &headline) {
         return Read::Input(Input::Refused(headline, refusal));

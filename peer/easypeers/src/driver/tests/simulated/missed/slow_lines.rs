@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::{join, join_all, join3};
 use tokio::time::sleep;
 
-use super::super::{ms, seconds};
+use super::super::{ms, seconds, until};
 use super::room::{Person, Sent, on_both_transports};
 
 fn slowest(reader: &Person, sent: &Sent) -> Duration {
@@ -99,5 +99,48 @@ fn a_reader_on_a_long_line_does_not_fetch_the_values_that_small_ones_have_overta
         assert!(slowest(&anna, &photos).max(slowest(&anna, &strokes)) < seconds(15));
         let copies = (anna.peer.stats().bytes_received - before) as f64 / 1_200_000.0;
         assert!(copies < 1.12, "{copies}");
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_author_whose_uplink_has_no_room_for_six_copies_keeps_up() {
+    for (bytes, pause) in [(2000, 50), (12_000, 300)] {
+        on_both_transports(None, async |room| {
+            let [anna, readers @ ..] = room.fill::<9>().await;
+            sleep(seconds(20)).await;
+            anna.host.limit_uplink(1_250_000.0);
+            let stream = anna.stream("strokes", 30_000 / pause, bytes, ms(pause.into()));
+            let (strokes, chat) = join(stream, anna.stream("chat", 60, 50, ms(500))).await;
+            sleep(seconds(1)).await;
+            for reader in &readers {
+                let last = reader.latencies(&strokes).pop().unwrap();
+                let worst = slowest(reader, &strokes).max(slowest(reader, &chat));
+                assert!(last < ms(500) && worst < seconds(5), "{last:?}, {worst:?}");
+            }
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn at_128_kilobits_the_history_begins_soon_and_is_downloaded_once() {
+    on_both_transports(None, async |room| {
+        let [anna, ben, _chloe] = room.fill().await;
+        let draw = async |author: &Person| author.stream("strokes", 30, 8000, ms(100)).await;
+        join(draw(&anna), draw(&ben)).await;
+        room.bits_per_second.store(128_000, Relaxed);
+        let dora = room
+            .start(3, 0, |options| options.history = seconds(100))
+            .await;
+        dora.first_link().await;
+        let first = until("the first value", || !dora.read("strokes").is_empty()).await;
+        sleep(seconds(40) - first).await;
+        let copies = dora.peer.stats().bytes_received as f64 / 480_000.0;
+        let outcome = (first, dora.read("strokes").len(), copies);
+        assert!(
+            first < seconds(5) && outcome.1 == 60 && copies < 1.25,
+            "{outcome:?}"
+        );
     });
 }
