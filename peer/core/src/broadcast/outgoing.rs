@@ -87,7 +87,7 @@ impl Broadcast {
             let log = message.log.and_then(|id| self.logs.get_mut(id));
             let way = Way {
                 born_ms: clocks.wall_ms,
-                cost: log.map_or(0, |log| log.own_cost(clocks, neighbors)),
+                cost: log.map_or(0, |log| log.own_cost(now, neighbors, &message)),
                 ..Way::default()
             };
             if message.is_manifest() {

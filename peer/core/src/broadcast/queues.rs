@@ -53,23 +53,20 @@ impl Outlet {
 }
 
 impl Log {
-    /// The cost with which the next message of our own log starts. The uplink counts as slow if a
-    /// large message is late at all of several neighbours.
-    pub(super) fn own_cost(&mut self, now: Now, neighbors: &Neighbors) -> u32 {
-        let max_age_ms = ms(MAX_DELAY + neighbors.median_round_trip() * 2);
+    /// The cost with which this message of our own log starts. The uplink counts as slow if a large
+    /// message is late at all of several neighbours.
+    pub(super) fn own_cost(&mut self, now: Mono, neighbors: &Neighbors, message: &Signed) -> u32 {
         let confirmed = self.remotes.values().map(|remote| remote.have).max();
-        if let Some(next) = confirmed.and_then(|have| self.entry(have.saturating_add(1)))
-            && next.message.is_large()
-            && next.way.born_ms.saturating_add(max_age_ms) < now.wall_ms
-            && self.remotes.len() > 1
-        {
-            self.path.shared_until = now.mono + SLOW_UPLINK_TIME;
+        let path = &mut self.path;
+        (path.timed).take_if(|(number, _)| Some(*number) <= confirmed || self.remotes.len() < 2);
+        if path.timed.is_some_and(|(_, due)| due < now) {
+            path.shared_until = now + SLOW_UPLINK_TIME;
         }
-        if now.mono < self.path.shared_until {
-            SHARED_COST
-        } else {
-            0
+        if path.timed.is_none() && message.is_large() {
+            let due = now + MAX_DELAY + neighbors.median_round_trip() * 2;
+            path.timed = Some((message.sequence, due));
         }
+        SHARED_COST.saturating_mul((now < path.shared_until).into())
     }
 
     /// Until when we expect the messages that this neighbour has and we lack to come by themselves.

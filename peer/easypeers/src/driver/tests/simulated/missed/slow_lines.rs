@@ -8,6 +8,7 @@ use tokio::time::sleep;
 
 use super::super::{ms, seconds, until};
 use super::room::{Person, Sent, on_both_transports};
+use crate::ChannelOptions;
 
 fn slowest(reader: &Person, sent: &Sent) -> Duration {
     reader.latencies(sent).into_iter().max().unwrap()
@@ -120,6 +121,25 @@ fn an_author_whose_uplink_has_no_room_for_six_copies_keeps_up() {
             }
         });
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_author_whose_uplink_has_no_room_for_six_copies_keeps_its_latest_value_current() {
+    on_both_transports(None, async |room| {
+        let [anna, readers @ ..] = room.fill::<9>().await;
+        sleep(seconds(20)).await;
+        anna.host.limit_uplink(1_250_000.0);
+        for number in 0..600 {
+            let (world, latest) = (format!("{number:2000}"), ChannelOptions::latest("world"));
+            anna.try_send("game", &world, latest).await.unwrap();
+            sleep(ms(50)).await;
+        }
+        sleep(ms(500)).await;
+        for reader in &readers {
+            assert_eq!(reader.read("game").last().unwrap().trim(), "599");
+        }
+    });
 }
 
 #[test]
