@@ -319,7 +319,8 @@ impl Broadcast {
             // A neighbour's own messages are exempt from the limits on strangers.
             let is_own =
                 |link: &Link| LogId::new(link.peer, link.said().epoch, id.is_latest()) == id;
-            let is_refused = is_refused && !neighbors.get(*link).is_some_and(is_own);
+            let is_author = neighbors.get(*link).is_some_and(is_own);
+            let is_refused = is_refused && !is_author;
             let delay = self.is_shunned(now, *link).then_some(SHUNNED_DELAY);
             let allowed = match self.outlets.get(link)?.wants.has(now, WANT_RATE) {
                 _ if is_refused && !is_backed => later(RETRY_TIME * 8),
@@ -334,14 +335,10 @@ impl Broadcast {
                 _ => overdue,
             };
             // A second copy would have to share the slow line, and we would never catch up.
-            let queued_until =
-                match now >= self.relinks_until && neighbors.up_peer(*link) == log.author {
-                    true => log
-                        .queued_until
-                        .max(log.spares_author_until(neighbors, remote)),
-                    false => log.queued_until,
-                };
-            let due = due.max(queued_until.min(overdue + MAX_QUEUE_WAIT));
+            let due = due.max(
+                log.queued_until(remote, is_author)
+                    .min(overdue + MAX_QUEUE_WAIT),
+            );
             let due = (due + delay.unwrap_or_default()).max(allowed);
             // Among those that are due, prefer one that has all of the gap.
             let rank = (due.max(now), delay, remote.dropped.max(log.have));
@@ -662,7 +659,7 @@ impl Broadcast {
             served.end = served.end.max(through.saturating_add(1));
         }
         let end = Positions {
-            list: vec![log.position(want.log, &self.tree, link, through)],
+            list: vec![log.position(want.log, link, through)],
             answers,
             ..Positions::default()
         };

@@ -122,9 +122,10 @@ pub(super) struct Path {
     /// A source that had the next message and did not send it. That is a fault unless the message
     /// is old or has ended the stream.
     pub(super) suspect: Option<LinkId>,
-    /// Until this time on the author's clock, the log is *heavy*, because it has had a large
-    /// message.
-    pub(super) heavy_until_ms: u64,
+    /// A large message of our own log that no neighbour has confirmed, and when one should have.
+    pub(super) timed: Option<(u64, Mono)>,
+    /// Until this time, our own log takes the shared paths to spare our uplink.
+    pub(super) shared_until: Mono,
     /// The cost of the path by which the newest message came.
     pub(super) cost: u32,
     /// The number of the last message that cost more than the one before it. A neighbour's cost

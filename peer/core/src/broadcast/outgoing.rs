@@ -84,8 +84,10 @@ impl Broadcast {
                 return;
             };
             let message = pending.message;
+            let log = message.log.and_then(|id| self.logs.get_mut(id));
             let way = Way {
                 born_ms: clocks.wall_ms,
+                cost: log.map_or(0, |log| log.own_cost(now, neighbors, &message)),
                 ..Way::default()
             };
             if message.is_manifest() {
@@ -113,7 +115,7 @@ impl Broadcast {
     ) {
         if let Some(log) = self.logs.get_or_add(id) {
             (log.author, log.is_own) = (Some(message.origin), true);
-            log.follow(message, 0, None);
+            log.follow(message, way.cost, None);
         }
         self.store(clocks, id, message, way);
         if let Some(log) = self.logs.get_mut(id).filter(|_| id.is_latest()) {
@@ -145,14 +147,11 @@ impl Broadcast {
         if from.is_some() {
             add(&mut self.counters.forwarded, links.len() as u64);
         }
-        let log = message.log.and_then(|id| self.logs.get(id));
-        let surcharge = |link: &LinkId| log.map_or(0, |log| log.surcharge(&self.tree, *link));
-        for links in links.chunk_by(|one, next| surcharge(one) == surcharge(next)) {
+        if !links.is_empty() {
             self.out.push(Output::SendGossip {
-                links: links.to_vec(),
+                links,
                 way: Way {
                     is_fetched: false,
-                    cost: way.cost.saturating_add(links.first().map_or(0, surcharge)),
                     ..way
                 },
                 message: Arc::clone(message),

@@ -7,9 +7,6 @@
 //! each member then names one neighbour as its *source*, and tells the others to stop. Positions
 //! carry these wishes, and the cost of each member's path.
 //!
-//! A copy of each large message for each neighbour would overload many uplinks. So a log is *heavy*
-//! for a while after such a message, and its paths then leave the author only along the tree.
-//!
 //! Every member sees from a message's signed header whether its author keeps sending, so all of
 //! them return to the shared paths at the same message.
 
@@ -22,13 +19,12 @@ use super::log::Log;
 use crate::message::{LinkId, Signed};
 use crate::neighbors::Neighbors;
 use crate::time::Mono;
-use crate::tree::Tree;
 
 /// An author keeps sending if its messages are at most this far apart.
 const MAX_STREAM_GAP_MS: u64 = 10_000;
 
-/// What the author of a heavy log adds to the cost of its links outside the tree.
-pub(super) const SURCHARGE: u32 = 1 << 12;
+/// A message with this cost takes the shared paths, because its author has a slow uplink.
+pub(super) const SHARED_COST: u32 = 1 << 20;
 
 /// A path must cost this much less than the present one to replace it. A fast link costs 4.
 const MIN_SAVING: u32 = 2;
@@ -45,12 +41,6 @@ fn continues_stream(message: &Signed) -> bool {
 }
 
 impl Log {
-    /// What we add to our cost on this link.
-    pub(super) fn surcharge(&self, tree: &Tree, link: LinkId) -> u32 {
-        let is_heavy = self.is_own && self.born_ms <= self.path.heavy_until_ms;
-        SURCHARGE.saturating_mul((is_heavy && !tree.has(link)).into())
-    }
-
     /// Updates the path for a message that is newer than all others. `pusher` is the link that has
     /// brought it unrequested.
     pub(super) fn follow(&mut self, message: &Signed, cost: u32, pusher: Option<LinkId>) {
@@ -59,13 +49,9 @@ impl Log {
             path.rose_at = message.sequence;
         }
         path.cost = cost;
-        let becomes_heavy = message.is_large() && message.time_ms > path.heavy_until_ms;
-        if message.is_large() {
-            path.heavy_until_ms = message.time_ms.saturating_add(MAX_STREAM_GAP_MS);
-        }
-        path.is_stream = continues_stream(message) && !becomes_heavy;
+        path.is_stream = continues_stream(message) && cost < SHARED_COST;
         if path.is_stream {
-            path.source = path.source.or(pusher.filter(|_| cost < SURCHARGE));
+            path.source = path.source.or(pusher);
         } else {
             (path.source, path.former) = (None, None);
             for remote in self.remotes.values_mut() {

@@ -25,7 +25,6 @@ use crate::message::{LinkId, Signed};
 use crate::neighbors::Neighbors;
 use crate::rate::TokenBucket;
 use crate::time::{Mono, Now};
-use crate::tree::Tree;
 
 /// The time between two POSITIONS frames on any links, and the same while losses are being
 /// repaired.
@@ -75,13 +74,13 @@ pub(super) struct Outlet {
 
 impl Log {
     /// Our position, as the neighbour on this link gets it.
-    pub(super) fn position(&self, id: LogId, tree: &Tree, link: LinkId, have: u64) -> Position {
+    pub(super) fn position(&self, id: LogId, link: LinkId, have: u64) -> Position {
         let kept = u32::try_from(have.saturating_sub(self.dropped)).unwrap_or(u32::MAX);
         Position {
             log: id,
             have,
             kept,
-            cost: self.path.cost.saturating_add(self.surcharge(tree, link)),
+            cost: self.path.cost,
             wish: self.path.wish(link),
             born_ms: if kept == 0 { self.born_ms } else { 0 },
         }
@@ -273,9 +272,7 @@ impl Broadcast {
                 // goes on instead.
                 let takes_over = log.path.source == Some(link)
                     && (remote.have <= log.have || !self.traffic.is_overloaded(now));
-                frame
-                    .list
-                    .push(log.position(id, &self.tree, link, log.have));
+                frame.list.push(log.position(id, link, log.have));
                 let former = log.path.former.take_if(|_| takes_over);
                 relieved.extend(former.map(|former| (id, former)));
             }

@@ -3,6 +3,9 @@
 //! A member on a slow line is behind its neighbours although nothing is lost. If it fetched what it
 //! lacks, the second copies would share that line, and it would never catch up. So it puts a WANT
 //! off while late messages keep coming, and waits longer for an answer.
+//!
+//! An author whose uplink cannot carry a copy for each neighbour returns to the shared paths, on
+//! which it sends fewer. It says so with a cost of `SHARED_COST`, which every member passes on.
 
 use std::time::Duration;
 
@@ -11,7 +14,7 @@ use easypeers_proto::wire::frame::Way;
 use super::fetch::answer_time;
 use super::incoming::MAX_DELAY;
 use super::log::{Log, Remote};
-use super::paths::SURCHARGE;
+use super::paths::SHARED_COST;
 use super::positions::Outlet;
 use super::{Arrival, Broadcast, Headline, our_time};
 use crate::message::{BULK_THRESHOLD_BYTES, Signed};
@@ -22,11 +25,11 @@ use crate::time::{Mono, Now, ms};
 /// from another neighbour, which then replaces it.
 const MAX_TRIAL_BYTES: u64 = 24 << 10;
 
-/// How much longer a message may take that avoids its author's expensive links.
-const DETOUR_TIME: Duration = Duration::from_millis(200);
-
 /// How long a link counts as slow after messages have piled up on it.
 const SLOW_LINK_TIME: Duration = Duration::from_secs(30);
+
+/// How long an author with a slow uplink stays on the shared paths.
+const SLOW_UPLINK_TIME: Duration = Duration::from_secs(120);
 
 /// Whether a message was pushed, and has waited in a queue.
 const fn is_backlog(now: Now, way: Way) -> bool {
@@ -50,26 +53,28 @@ impl Outlet {
 }
 
 impl Log {
-    /// Until when we do not ask the author on an expensive link, where it is always ahead of us.
-    pub(super) fn spares_author_until(&self, neighbors: &Neighbors, author: &Remote) -> Mono {
-        let times = self.stuck_since.zip(author.overdue);
-        let Some((since, (overdue, _))) =
-            times.filter(|_| author.cost >= SURCHARGE && !author.has_more)
-        else {
-            return Mono::ZERO;
-        };
-        let bytes = self
-            .last()
-            .map_or(0, |last| last.bytes.len())
-            .max(BULK_THRESHOLD_BYTES);
-        match author
-            .have
-            .saturating_sub(self.have)
-            .saturating_mul(bytes as u64)
-            > MAX_TRIAL_BYTES
-        {
-            true => since + longest_pause(neighbors, bytes as u32),
-            false => overdue + DETOUR_TIME,
+    /// The cost with which this message of our own log starts. The uplink counts as slow if a large
+    /// message is late at all of several neighbours.
+    pub(super) fn own_cost(&mut self, now: Mono, neighbors: &Neighbors, message: &Signed) -> u32 {
+        let confirmed = self.remotes.values().map(|remote| remote.have).max();
+        let path = &mut self.path;
+        (path.timed).take_if(|(number, _)| Some(*number) <= confirmed || self.remotes.len() < 2);
+        if path.timed.is_some_and(|(_, due)| due < now) {
+            path.shared_until = now + SLOW_UPLINK_TIME;
+        }
+        if path.timed.is_none() && message.is_large() {
+            let due = now + MAX_DELAY + neighbors.median_round_trip() * 2;
+            path.timed = Some((message.sequence, due));
+        }
+        SHARED_COST.saturating_mul((now < path.shared_until).into())
+    }
+
+    /// Until when we expect the messages that this neighbour has and we lack to come by themselves.
+    /// An author with a slow uplink is always ahead, and must not send a copy to each neighbour.
+    pub(super) fn queued_until(&self, remote: &Remote, is_author: bool) -> Mono {
+        match is_author && remote.cost >= SHARED_COST && !remote.has_more {
+            true => self.queued_until.max(self.changed + MAX_DELAY * 2),
+            false => self.queued_until,
         }
     }
 
