@@ -162,9 +162,11 @@ impl Broadcast {
             outlet.hearsay = outlet.hearsay.saturating_sub(1);
         }
         log.note_queue(clocks, neighbors, arrival);
+        let had_source = log.path.source.is_some();
         if message.sequence > log.top() {
             log.follow(message, way.cost, pusher);
         }
+        let is_first_source = !had_source && log.path.source.is_some();
         // Once we have settled, a neighbour cannot hide a message by claiming that it is old.
         let is_settled = self.first_link.is_some_and(|at| now >= at + SETTLING_TIME);
         let signed_ms = (is_settled && !way.is_fetched).then_some(message.time_ms);
@@ -186,6 +188,14 @@ impl Broadcast {
             self.shun(now, culprit);
         }
         self.store(clocks, id, message, way);
+        // A link outside the tree brings no large message until it has our wish, so it must have
+        // that before the tree stops. In a large busy room, only the author is worth a frame.
+        if is_first_source
+            && !self.tree.has(link)
+            && (self.traffic.may_flood(now) || neighbors.up_peer(link) == Some(message.origin))
+        {
+            self.replace_source(now, id, Some(link));
+        }
         if way.is_fetched {
             let is_catching_up = is_missed || now < self.relinks_until;
             if is_wanted && !is_catching_up {

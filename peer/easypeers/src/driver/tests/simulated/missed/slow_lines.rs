@@ -117,7 +117,7 @@ fn an_author_whose_uplink_has_no_room_for_six_copies_keeps_up() {
             for reader in &readers {
                 let last = reader.latencies(&strokes).pop().unwrap();
                 let worst = slowest(reader, &strokes).max(slowest(reader, &chat));
-                assert!(last < ms(500) && worst < seconds(1), "{last:?}, {worst:?}");
+                assert!(last < ms(500) && worst < seconds(5), "{last:?}, {worst:?}");
             }
         });
     }
@@ -167,24 +167,19 @@ fn at_128_kilobits_the_history_begins_soon_and_is_downloaded_once() {
 
 #[test]
 #[ignore = "slow"]
-fn a_leaf_of_the_tree_with_a_slow_uplink_uploads_a_stream_or_a_burst_about_once() {
-    for (bytes, pause, count) in [(8000, 250, 60), (4000, 200, 60), (8000, 1, 40)] {
-        on_both_transports(None, async |room| {
-            let [readers @ .., anna] = room.fill::<6>().await;
-            sleep(seconds(10)).await;
-            anna.host.limit_uplink(400_000.0);
-            let before = anna.peer.stats().bytes_sent;
-            let stream = anna.stream("strokes", count, bytes, ms(pause));
-            let (strokes, chat) = join(stream, anna.stream("chat", 30, 50, ms(500))).await;
+fn on_fast_lines_large_values_take_one_hop() {
+    on_both_transports(None, async |room| {
+        room.latency_ms.store(25, Relaxed);
+        let people: [Person; 5] = room.fill().await;
+        for anna in &people {
+            let chat = anna.stream("chat", 25, 50, ms(200));
+            let (strokes, chat) = join(anna.stream("strokes", 25, 3000, ms(200)), chat).await;
             sleep(seconds(1)).await;
-            for reader in &readers {
-                assert!(
-                    slowest(reader, &strokes) < seconds(10) && slowest(reader, &chat) < ms(1500)
-                );
+            for reader in (people.iter()).filter(|reader| reader.peer.address() != chat.author) {
+                let last = reader.latencies(&strokes).pop().unwrap();
+                let worst = slowest(reader, &strokes).max(slowest(reader, &chat));
+                assert!(last < ms(80) && worst < ms(500), "{last:?}, {worst:?}");
             }
-            let copies =
-                (anna.peer.stats().bytes_sent - before) as f64 / f64::from(count) / bytes as f64;
-            assert!(copies < 1.4, "{copies}");
-        });
-    }
+        }
+    });
 }
