@@ -160,6 +160,7 @@ async fn a_thousand_people_share_one_address() {
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_class_costs_the_tracker_few_sockets_and_bytes() {
+    tracker::seed_choices(crate::simulation::chance::test_seed());
     let tracker = RealTracker::start(|_| {});
     let room = Room::new(&tracker, "class", Udp::Blocked);
     let people = room.fill(CLASS_SIZE, seconds(30)).await;
