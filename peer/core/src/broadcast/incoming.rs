@@ -166,6 +166,7 @@ impl Broadcast {
         if message.sequence > log.top() {
             log.follow(message, way.cost, pusher);
         }
+        let has_overtaken = message.sequence > log.have.saturating_add(1);
         let is_first_source = !had_source && log.path.source.is_some();
         // Once we have settled, a neighbour cannot hide a message by claiming that it is old.
         let is_settled = self.first_link.is_some_and(|at| now >= at + SETTLING_TIME);
@@ -188,11 +189,12 @@ impl Broadcast {
             self.shun(now, culprit);
         }
         self.store(clocks, id, message, way);
-        // A link outside the tree brings no large message until it has our wish, so it must have
-        // that before the tree stops. In a large busy room, only the author is worth a frame.
+        // This message may have overtaken a large one. Outside the tree, the author sends none of
+        // those until it has our wish, so it must have that wish before the tree stops.
         if is_first_source
+            && has_overtaken
             && !self.tree.has(link)
-            && (self.traffic.may_flood(now) || neighbors.up_peer(link) == Some(message.origin))
+            && neighbors.up_peer(link) == Some(message.origin)
         {
             self.replace_source(now, id, Some(link));
         }
