@@ -634,7 +634,10 @@ test('usePresence carries no value into the next topic', { skip, timeout }, asyn
   const [first, second] = [hex20(), hex20()]
   const [stayer, waiter] = [await open('Presence', { topic: first }), await open('Presence', { topic: second })]
   const mover = await open('Presence', { topic: first })
-  for (const [name, { page }] of Object.entries({ stayer, waiter, mover })) await page.evaluate(name => app.set(name), name)
+  for (const [name, { page }] of Object.entries({ stayer, waiter, mover })) {
+    await page.waitForFunction(() => 'set' in app)
+    await page.evaluate(name => app.set(name), name)
+  }
   await mover.shows('(stayer)')
   await mover.render({ topic: second })
   await mover.shows('(waiter)')
