@@ -1,4 +1,4 @@
-// WebKitGTK's MiniBrowser on a virtual screen, driven over W3C WebDriver. Its pages have `evaluate` alone, as those of firefox.mjs.
+// WebKitGTK's MiniBrowser on a virtual screen, driven over W3C WebDriver. Its pages have only `evaluate`, `goto` and `goBack`.
 // Debian builds it without WebRTC, so its peers link through the tracker.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -50,10 +50,12 @@ export async function startWebKit () {
     const session = `session/${sessionId}`
     await ask(`${session}/window/rect`, { width: 1280, height: 900 })
     const evaluate = (call, argument) => ask(`${session}/execute/sync`, { script: `return (${call})(...arguments)`, args: argument === undefined ? [] : [argument] })
+    // A script that runs while its page is left never answers, so the driver has to navigate.
+    const page = { evaluate, goto: url => ask(`${session}/url`, { url }), goBack: () => ask(`${session}/back`, {}) }
     async function open (url, isReady = () => globalThis.ready === true) {
-      await ask(`${session}/url`, { url })
+      await page.goto(url)
       await until('the page is ready', () => evaluate(isReady))
-      return { page: { evaluate } }
+      return { page }
     }
     return { version: capabilities.browserVersion, open, stop }
   } catch (error) {

@@ -43,11 +43,18 @@ fn changed(text: &str, changes: &[(&str, &str)]) -> String {
 }
 
 /// A free port, for programs that cannot say which one they took. Systems give connections higher
-/// ones, so none of the other tests takes it meanwhile.
+/// ones, and a lock keeps the other tests from choosing it until this process ends.
 pub(crate) fn free_port() -> u16 {
-    let mut ports = std::iter::repeat_with(|| rand::random_range(10_000..32_000));
-    let is_free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
-    ports.find(is_free).unwrap()
+    let locks = Path::new(env!("CARGO_TARGET_TMPDIR")).join("ports");
+    fs::create_dir_all(&locks).unwrap();
+    loop {
+        let port = rand::random_range(10_000..32_000);
+        let lock = fs::File::create(locks.join(format!("{port}"))).unwrap();
+        if lock.try_lock().is_ok() && TcpListener::bind(("127.0.0.1", port)).is_ok() {
+            std::mem::forget(lock);
+            return port;
+        }
+    }
 }
 
 /// A program that serves until it is dropped.

@@ -66,16 +66,18 @@ export class Member {
   }
 
   async leaveAndGoBack (meanwhile) {
-    const { page, cachesPages } = this.place
+    const { page, cachesPages, navigatesByDriver } = this.place
     const shows = path => until(`the tab shows ${path}`, () => page.evaluate(path => location.pathname === path && globalThis.ready, path).catch(() => false))
     this.room.lab.site.write('/other.html', '<!doctype html><link rel="icon" href="data:,"><script>onload = () => { ready = true }</script>')
     // delivery.md promises this warning if the provider happens to wait for a receipt.
     this.room.expected.push(/the page is left, and \d+ messages? may not have arrived/)
-    await page.evaluate(() => { setTimeout(() => { location.href = '/other.html' }) })
+    if (navigatesByDriver) await page.goto(`${this.room.lab.site.url}/other.html`)
+    else await page.evaluate(() => { setTimeout(() => { location.href = '/other.html' }) })
     await shows('/other.html')
     await this.room.anna.until('Ben leaves', ({ peer }) => peer.members().length === 0)
     await meanwhile()
-    await page.evaluate(() => { setTimeout(() => history.back()) })
+    if (navigatesByDriver) await page.goBack()
+    else await page.evaluate(() => { setTimeout(() => history.back()) })
     await shows('/peer.html')
     if (!await page.evaluate(() => 'apps' in globalThis)) {
       assert.ok(!cachesPages, 'the browser has loaded the page again')

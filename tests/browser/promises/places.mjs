@@ -23,7 +23,7 @@ export async function firefox (room) {
 export async function webKit (room) {
   const browser = await startWebKit()
   room.atEnd(browser.stop)
-  return browser.open(pageOf(room))
+  return { ...await browser.open(pageOf(room)), navigatesByDriver: true }
 }
 
 export function rust ({ stories }) {
