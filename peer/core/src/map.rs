@@ -89,6 +89,13 @@ impl<K: Ord, V> Map<K, V> {
         }
     }
 
+    /// Removes the entries with keys below this one, and returns them in order.
+    pub fn take_before(&mut self, key: &K) -> Vec<(K, V)> {
+        let (Ok(at) | Err(at)) = self.find(key);
+        let later = self.entries.split_off(at);
+        std::mem::replace(&mut self.entries, later)
+    }
+
     /// Removes the entries for which `keep` returns `false`.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.entries.retain_mut(|(key, value)| keep(key, value));

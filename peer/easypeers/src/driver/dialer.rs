@@ -13,11 +13,11 @@
 //! the local network. The first offers and answers wait briefly for this choice, and the offers are
 //! made again if it changes later.
 
-use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use easypeers_core::map::Map;
 use easypeers_core::session::Credentials;
 use easypeers_core::signal::{AttemptId, Input, Output, Via};
 use easypeers_core::time::Mono;
@@ -106,17 +106,17 @@ pub(super) struct Dialer {
     last_offer: Option<(PeerId, TrackerId)>,
     /// The attempts that have no link yet. Dropping an attempt's sender cancels its connection
     /// through the WebSocket fallback.
-    opening: HashMap<AttemptId, oneshot::Sender<()>>,
+    opening: Map<AttemptId, oneshot::Sender<()>>,
     /// The running attempts that began after a link last opened or closed. Only their failures are
     /// reported, because the failure of an older attempt does not show a network problem.
-    since_last_link: HashSet<AttemptId>,
+    since_last_link: Map<AttemptId, ()>,
     /// A neighbour has disconnected, and no attempt has failed since. The next failure may be due
     /// to an offer that the neighbour made before it froze.
     has_lost_neighbor: bool,
     credentials: Arc<Credentials>,
     jobs: mpsc::Sender<Job>,
     /// Offers that wait for an answer.
-    offers: HashMap<AttemptId, KeyedOffer>,
+    offers: Map<AttemptId, KeyedOffer>,
     /// Why this peer cannot make any connection, as last reported. `None` if it can.
     obstacle: Option<String>,
     /// The STUN and TURN servers that a tracker named.
@@ -165,13 +165,13 @@ impl Dialer {
             },
             fallback_trackers: Vec::new(),
             last_offer: None,
-            opening: HashMap::new(),
-            since_last_link: HashSet::new(),
+            opening: Map::default(),
+            since_last_link: Map::default(),
             has_lost_neighbor: false,
             transport,
             credentials,
             jobs,
-            offers: HashMap::new(),
+            offers: Map::default(),
             obstacle: None,
             ice_urls: Vec::new(),
             named: watch::Sender::new(IceState::Nothing),
@@ -191,7 +191,7 @@ impl Dialer {
     /// fail too, and those failures are not reported.
     pub(super) fn on_disconnect(&mut self) {
         self.has_lost_neighbor = true;
-        self.since_last_link.clear();
+        self.since_last_link = Map::default();
     }
 
     /// Returns whether a failure is the first since a neighbour has disconnected. Neither that
@@ -199,7 +199,7 @@ impl Dialer {
     pub(super) fn excuse_failure(&mut self) -> bool {
         let is_excused = std::mem::take(&mut self.has_lost_neighbor);
         if is_excused {
-            self.since_last_link.clear();
+            self.since_last_link = Map::default();
         }
         is_excused
     }
@@ -463,8 +463,8 @@ impl Dialer {
     /// Drops all offers, which closes their connections, and cancels all fallback connections that
     /// are being opened.
     pub(super) fn close(&mut self) {
-        self.offers.clear();
-        self.opening.clear();
+        self.offers = Map::default();
+        self.opening = Map::default();
     }
 
     /// Carries out an output of the signalling.
@@ -610,7 +610,7 @@ impl Dialer {
                 attempt,
                 result: Ok(link),
             } => {
-                self.since_last_link.clear();
+                self.since_last_link = Map::default();
                 vec![Action::OpenLink {
                     attempt,
                     link: Box::new(link),
@@ -622,7 +622,8 @@ impl Dialer {
             } => {
                 tracing::debug!(%error, "connection failed");
                 let failed = Action::Signal(Input::AttemptFailed { attempt });
-                let is_news = self.since_last_link.remove(&attempt) && !self.excuse_failure();
+                let is_news =
+                    self.since_last_link.remove(&attempt).is_some() && !self.excuse_failure();
                 match error {
                     DialError::Refused(error) => vec![Action::LinkRefused(error), failed],
                     _ if !is_news => vec![failed],
@@ -668,7 +669,7 @@ impl Dialer {
         };
         let (is_wanted, unwanted) = oneshot::channel();
         self.opening.insert(attempt, is_wanted);
-        self.since_last_link.insert(attempt);
+        self.since_last_link.insert(attempt, ());
         let jobs = self.jobs.clone();
         rt::spawn(async move {
             // When the driver is gone, the connection is dropped, which closes it.

@@ -6,11 +6,11 @@
 //! passed than they asked for.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::time::Duration;
 
+use easypeers_core::map::Map;
 use easypeers_core::time::Now;
 use js_sys::Date;
 use tokio::sync::oneshot;
@@ -125,7 +125,7 @@ const TIMER_CLEANUP_DELAY_MS: u64 = 100;
 /// timer for each would cost as much as handling the message.
 struct Sleeps {
     /// Dropping a sender ends its sleep.
-    waiting: BTreeMap<Key, oneshot::Sender<()>>,
+    waiting: Map<Key, oneshot::Sender<()>>,
     count: u64,
     /// When the browser's timer fires, and its id. No pending sleep ends before that time.
     timer: Option<(u64, JsValue)>,
@@ -134,7 +134,7 @@ struct Sleeps {
 
 thread_local! {
     static SLEEPS: RefCell<Sleeps> = RefCell::new(Sleeps {
-        waiting: BTreeMap::new(),
+        waiting: Map::default(),
         count: 0,
         timer: None,
         on_timer: Closure::new(on_timer),
@@ -147,7 +147,7 @@ impl Sleeps {
     /// A timer that is set too early is left alone, which saves calls into JavaScript. It is
     /// replaced only when it is about to wake the tab needlessly.
     fn set_timer(&mut self) {
-        let Some((&(due, _), _)) = self.waiting.first_key_value() else {
+        let Some(&(due, _)) = self.waiting.keys().next() else {
             return;
         };
         let now = || performance_now() as u64;
@@ -173,8 +173,7 @@ fn on_timer() {
         let now = performance_now();
         let set = sleeps.timer.take().map_or(0, |(set, _)| set);
         // The timer may fire a little before `performance.now()` says so, or much later.
-        let later = sleeps.waiting.split_off(&(set.max(now as u64) + 1, 0));
-        let ended = std::mem::replace(&mut sleeps.waiting, later);
+        let ended = sleeps.waiting.take_before(&(set.max(now as u64) + 1, 0));
         sleeps.set_timer();
         ended
     });
