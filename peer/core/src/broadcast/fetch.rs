@@ -1,5 +1,4 @@
-//! Fetches the messages that a neighbour has and we lack, answers such requests, and reports the
-//! messages that nobody can supply.
+//! Fetches the messages that a neighbour has and we lack.
 //!
 //! A position that is ahead of ours starts a timer, because the message may still be on its way.
 //! When the timer ends, we send WANT to that neighbour. Each log has one WANT in flight, and the
@@ -9,20 +8,17 @@
 //! skip a message: `have` moves over a gap only up to a message that we have verified.
 
 use std::cmp::Reverse;
-use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::place::LogId;
-use easypeers_proto::wire::frame::{Position, Positions, Want, Way};
+use easypeers_proto::wire::frame::{Position, Want};
 
-use super::log::{Entry, Fetch, Log, Remote};
-use super::logs::KEPT_FOR;
-use super::{Broadcast, Output, class, send};
-use crate::count::add;
+use super::log::{Fetch, Log};
+use super::{Broadcast, Output, send};
 use crate::message::{LinkId, Signed};
 use crate::neighbors::{Link, Neighbors};
 use crate::rate::Rate;
-use crate::time::{Mono, Now, ms};
+use crate::time::{Mono, Now};
 
 /// The rate of our WANT frames on one link. They use at most a tenth of its rate limit.
 pub(super) const WANT_RATE: Rate = Rate::new(100.0, 1000.0);
@@ -64,16 +60,7 @@ const SHUNNED_DELAY: Duration = Duration::from_secs(1);
 /// After a message was lost nearby, positions are sent and followed without delay for this long.
 const REPAIR_TIME: Duration = Duration::from_secs(2);
 
-/// How long we wait for a missing message without progress, on top of four round trips: if every
-/// neighbour has got past it and none has it, if a neighbour may still get it, and if one has it.
-const PATIENCE_IF_GONE: Duration = Duration::from_millis(500);
-const PATIENCE_IF_SOUGHT: Duration = Duration::from_secs(5);
-const PATIENCE_IF_OFFERED: Duration = Duration::from_secs(30);
-
-/// How often we check whether an author or a new link is still worth waiting for.
-const RECHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-fn round_trip(neighbors: &Neighbors, link: LinkId) -> Duration {
+pub(super) fn round_trip(neighbors: &Neighbors, link: LinkId) -> Duration {
     // A single neighbour could answer probes late on purpose.
     let longest = neighbors.median_round_trip().max(Duration::from_secs(1));
     let known = neighbors.get(link).and_then(Link::rtt);
@@ -192,7 +179,9 @@ impl Broadcast {
             (log.remotes.get(&fetch.link)).is_some_and(|remote| remote.failures == 0)
                 && !self.is_shunned(now, fetch.link)
         };
-        let is_missed = log.stuck_since.is_some_and(|at| at < self.relinks_until)
+        let is_missed = log
+            .stuck_since
+            .is_some_and(|at| at < self.relinks_until.max(self.woke_until))
             && (log.remotes.values()).any(|remote| log.is_offered_by(remote));
         let is_awaited = !id.is_latest() && (is_missed || log.fetch.is_some_and(is_likely));
         self.inbox.set_awaited(
@@ -340,8 +329,13 @@ impl Broadcast {
                     .min(overdue + MAX_QUEUE_WAIT),
             );
             let due = (due + delay.unwrap_or_default()).max(allowed);
-            // Among those that are due, prefer one that has all of the gap.
-            let rank = (due.max(now), delay, remote.dropped.max(log.have));
+            // Among those that are due, prefer one that has all of the gap, and is sending it.
+            let rank = (
+                due.max(now),
+                delay,
+                remote.dropped.max(log.have),
+                !remote.has_more,
+            );
             Some((rank, due, *link))
         });
         times.min().map(|(_, due, link)| (link, due))
@@ -454,215 +448,5 @@ impl Broadcast {
                 self.on_progress(clocks, id);
             }
         }
-    }
-
-    /// When we stop waiting for the messages that this log lacks.
-    fn end_of_patience(
-        &self,
-        clocks: Now,
-        neighbors: &Neighbors,
-        id: LogId,
-        log: &Log,
-    ) -> Option<Mono> {
-        let since = log.stuck_since?;
-        // Without a link, we keep waiting until the room is known to be empty. Skipped messages
-        // are never delivered, so a gap also waits for absent members that may still have them.
-        let has_hope = !self.is_alone || (self.expects_return && log.behind_gap().is_some());
-        if self.outlets.is_empty() && has_hope {
-            // Nothing notifies us when these flags change, so we check them again later.
-            return Some(clocks.mono + PATIENCE_IF_SOUGHT);
-        }
-        let is_offered = log.remotes.values().any(|remote| log.is_offered_by(remote));
-        let patience = match log.behind_gap() {
-            Some(_) if is_offered => PATIENCE_IF_OFFERED,
-            Some(next) if next.number().saturating_sub(1) <= log.excused => return Some(since),
-            Some(next) if next.previous_born_ms() < self.logs.start(clocks).promised_ms => {
-                return Some(since + neighbors.median_round_trip() * 4 + PATIENCE_IF_GONE);
-            }
-            Some(_) => {
-                let is_past = |link| {
-                    log.remotes
-                        .get(link)
-                        .is_some_and(|remote| remote.have > log.have)
-                };
-                let is_slower = |remote: &Remote| (1..log.have).contains(&remote.have);
-                // Unless a neighbour has got past it, the message may just be slow in coming.
-                let is_under_way = !self.outlets.keys().any(is_past)
-                    && (self.traffic.is_busy(clocks.mono) || log.remotes.values().any(is_slower));
-                match self.outlets.keys().all(is_past) {
-                    true => PATIENCE_IF_GONE,
-                    // Nothing waits behind a gap in a latest log.
-                    false if id.is_latest() || is_under_way => PATIENCE_IF_OFFERED,
-                    // The median counts a link that has not been measured yet as fast.
-                    false => {
-                        let links = self.outlets.keys().map(|link| round_trip(neighbors, *link));
-                        PATIENCE_IF_SOUGHT + links.max().unwrap_or_default() * 4
-                    }
-                }
-            }
-            None if is_offered || id.is_latest() => return None,
-            None if self.claimed(clocks.mono, neighbors, log).is_some() => PATIENCE_IF_GONE,
-            None if log.promised > log.have.max(log.excused) => PATIENCE_IF_SOUGHT,
-            None => return None,
-        };
-        // Under overload, an answer may long be waiting to be read, unless nobody could give one.
-        let is_slow = patience > PATIENCE_IF_GONE && self.traffic.is_overloaded(clocks.mono);
-        let backlog = PATIENCE_IF_OFFERED * u32::from(is_slow);
-        let start = since.max(self.relinks_until) + neighbors.median_round_trip() * 4;
-        let end = start + patience + backlog;
-        if (end..start + PATIENCE_IF_OFFERED).contains(&clocks.mono)
-            && (self.awaits_author(log) || self.expects_links(clocks.mono, neighbors))
-        {
-            return Some(clocks.mono + RECHECK_INTERVAL);
-        }
-        Some(end)
-    }
-
-    /// Whether no neighbour has had the messages that we lack, and their author may still send
-    /// them, because it is listed or only frozen.
-    fn awaits_author(&self, log: &Log) -> bool {
-        log.remotes.values().all(|remote| remote.have <= log.have)
-            && log.entries.back().is_some_and(|Entry { message, .. }| {
-                let current = LogId::new(message.origin, message.epoch, true);
-                self.logs.present.contains_key(&current) || self.frozen.contains(&message.origin)
-            })
-    }
-
-    /// The number of a message that we lack and have not reported, if we believe that it exists.
-    ///
-    /// That takes the word of two neighbours. One is enough if it is the author or our only
-    /// neighbour, or if we have just returned.
-    fn claimed(&self, now: Mono, neighbors: &Neighbors, log: &Log) -> Option<u64> {
-        let ahead = || {
-            let remotes = log.remotes.iter();
-            remotes.filter(|(_, remote)| remote.have > log.have.max(log.excused))
-        };
-        let is_credible = ahead().count() >= self.outlets.len().min(2)
-            || log.stuck_since.unwrap_or(now) < self.relinks_until
-            || ahead().any(|(link, _)| neighbors.up_peer(*link) == log.author);
-        ahead()
-            .map(|(_, remote)| remote.have)
-            .max()
-            .filter(|_| is_credible)
-    }
-
-    /// Remembers what the neighbour on this link was still sending us when the link was lost. If
-    /// nobody else has those messages, no later one may ever reveal their loss.
-    pub(super) fn remember_promises(&mut self, now: Mono, link: LinkId) {
-        for (id, log) in self.logs.by_id.iter_mut() {
-            if let Some(remote) = log.remotes.get(&link)
-                && !id.is_latest()
-                && remote.have > log.have
-                // A position alone is not believed, because it is not signed.
-                && remote.pushed > 0
-            {
-                log.promised = log.promised.max(remote.have);
-                log.stuck_since = Some(now);
-            }
-        }
-    }
-
-    /// Stops waiting for the first gap of a log or, without one, for what the neighbours claim to
-    /// have had. The application is told if it should have got any of that.
-    pub(super) fn give_up(&mut self, clocks: Now, id: LogId) {
-        let start = self.logs.start(clocks);
-        let Some(log) = self.logs.get_mut(id) else {
-            return;
-        };
-        let reported = log.have.max(log.excused);
-        let (last, born_ms) = match log.behind_gap() {
-            Some(next) => (next.number().saturating_sub(1), next.previous_born_ms()),
-            None => (log.highest_claim(), log.born_ms),
-        };
-        let has_begun = log.wanted_from.is_some_and(|first| first <= log.have);
-        let count = last.saturating_sub(reported);
-        if count > 0 && !id.is_latest() && (has_begun || born_ms >= start.promised_ms) {
-            // Without a proof or a beginning, we know only that at least one was for us.
-            let is_exact = has_begun && log.behind_gap().is_some();
-            self.out
-                .push(Output::Missed(log.author, if is_exact { count } else { 1 }));
-        }
-        log.excused = log.excused.max(last);
-        log.promised = 0;
-        log.stuck_since = None;
-        if log.behind_gap().is_some() {
-            (log.have, log.dropped) = (last, last);
-            self.on_progress(clocks, id);
-        }
-    }
-
-    /// How many bytes of our answer to this WANT the neighbour must pay for. Its first copy of each
-    /// message is free, like a push, so that it can catch up as fast as its link allows.
-    pub(crate) fn charged_bytes(&self, link: LinkId, want: &Want) -> usize {
-        let Some(log) = self.logs.get(want.log) else {
-            return 0;
-        };
-        let first_free = log.remotes.get(&link).map_or(0, |remote| remote.served.end);
-        let entries = log.answer(want, true).0.into_iter();
-        let repeated = entries.take_while(|entry| entry.number() < first_free);
-        repeated.map(|entry| entry.message.bytes.len()).sum()
-    }
-
-    /// Answers a WANT.
-    pub(super) fn on_want(
-        &mut self,
-        clocks: Now,
-        neighbors: &Neighbors,
-        link: LinkId,
-        want: &Want,
-    ) {
-        let Some(log) = self.logs.get_mut(want.log) else {
-            return;
-        };
-        let oldest_ms = clocks.wall_ms.saturating_sub(ms(KEPT_FOR));
-        log.trim(|_, oldest| !want.log.is_latest() && oldest.way.born_ms < oldest_ms);
-        let (previewed, quick_until) = (log.remotes.get(&link)).map_or((0, Mono::ZERO), |remote| {
-            (remote.previewed, remote.quick_until)
-        });
-        let (mut entries, through) = log.answer(want, clocks.mono < quick_until);
-        let through = if entries.is_empty() {
-            log.have
-        } else {
-            through
-        };
-        let first = entries.first().map(|entry| entry.number());
-        if !want.log.is_latest() && entries.iter().any(|entry| entry.message.is_large()) {
-            entries.extend(log.preview(through.max(previewed), want.through));
-        }
-        let answers = Some(entries.len() as u64);
-        let last = entries.last().map_or(0, |entry| entry.number());
-        for entry in entries {
-            add(&mut self.counters.forwarded, u64::from(!log.is_own));
-            self.out.push(Output::SendGossip {
-                links: vec![link],
-                way: Way {
-                    is_fetched: true,
-                    ..entry.way
-                },
-                message: Arc::clone(&entry.message),
-                // A newcomer would skip a message from before its start if a later one overtook it.
-                class: class(
-                    !log.is_own,
-                    entry.message.is_large() && entry.way.born_ms >= want.since_ms,
-                ),
-            });
-        }
-        if let Some(first) = first
-            && let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default)
-        {
-            remote.previewed = last.max(previewed);
-            remote.quick_until = clocks.mono + answer_time(neighbors, link);
-            let served = &mut remote.served;
-            if first > served.end {
-                served.start = first;
-            }
-            served.end = served.end.max(through.saturating_add(1));
-        }
-        let end = Positions {
-            list: vec![log.position(want.log, link, through)],
-            answers,
-            ..Positions::default()
-        };
-        self.out.push(send(link, end));
     }
 }

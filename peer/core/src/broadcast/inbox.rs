@@ -204,6 +204,13 @@ impl Inbox {
         merge.logs.extend(log.filter(|id| !merge.logs.contains(id)));
     }
 
+    /// Lets a merge that is under way last until this time, unless it awaits messages then.
+    pub(super) fn merge_until(&mut self, until: Mono) {
+        if let Some(merge) = &mut self.merge {
+            merge.until = until.min(merge.limit);
+        }
+    }
+
     /// Whether a message of this log waits for its predecessor or its pieces.
     pub(super) fn holds(&self, id: LogId) -> bool {
         self.lanes.keys().any(|(of, _)| *of == id)

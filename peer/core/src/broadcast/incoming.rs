@@ -10,6 +10,7 @@ use easypeers_proto::wire::frame::{Chunk, Way};
 
 use super::inbox::Delivery;
 use super::log::{Entry, weight};
+use super::queues::{MAX_DELAY, is_backlog};
 use super::strangers::Context;
 use super::{Arrival, Broadcast, Headline, Output, Refusal, our_time};
 use crate::count::add;
@@ -19,10 +20,6 @@ use crate::time::{Mono, Now, ms};
 
 /// How long a message may have waited in a neighbour's send queue.
 const MAX_QUEUE_TIME_MS: u64 = 60 * 1000;
-
-/// A fetched message is *missed*, and not merely delayed, if it is older than this plus four round
-/// trips.
-pub(super) const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// After this time in the room, no message from before our start is still on its way to us.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
@@ -117,7 +114,7 @@ impl Broadcast {
             let needs_backing = is_first && self.authors.needs_backing(now);
             self.append(clocks, neighbors, id, &arrival, needs_backing);
             if context.is_from_author {
-                self.confirm_promptly(now, link);
+                self.confirm_promptly(now, link, arrival.message.is_large());
             }
             return;
         }
@@ -162,12 +159,9 @@ impl Broadcast {
             outlet.hearsay = outlet.hearsay.saturating_sub(1);
         }
         log.note_queue(clocks, neighbors, arrival);
-        let had_source = log.path.source.is_some();
         if message.sequence > log.top() {
             log.follow(message, way.cost, pusher);
         }
-        let has_overtaken = message.sequence > log.have.saturating_add(1);
-        let is_first_source = !had_source && log.path.source.is_some();
         // Once we have settled, a neighbour cannot hide a message by claiming that it is old.
         let is_settled = self.first_link.is_some_and(|at| now >= at + SETTLING_TIME);
         let signed_ms = (is_settled && !way.is_fetched).then_some(message.time_ms);
@@ -189,22 +183,13 @@ impl Broadcast {
             self.shun(now, culprit);
         }
         self.store(clocks, id, message, way);
-        // This message may have overtaken a large one. Outside the tree, the author sends none of
-        // those until it has our wish, so it must have that wish before the tree stops.
-        if is_first_source
-            && has_overtaken
-            && !self.tree.has(link)
-            && neighbors.up_peer(link) == Some(message.origin)
-        {
-            self.replace_source(now, id, Some(link));
-        }
-        if way.is_fetched {
-            let is_catching_up = is_missed || now < self.relinks_until;
-            if is_wanted && !is_catching_up {
-                self.expect_losses(now);
-            } else if is_wanted && !id.is_latest() {
-                self.inbox.merge(now, now, Some(message));
-            }
+        let is_catching_up = is_missed || now < self.relinks_until;
+        // What was pushed while we were paused has waited on our links.
+        let has_waited = is_backlog(clocks, way) && now < self.woke_until;
+        if is_wanted && way.is_fetched && !is_catching_up {
+            self.expect_losses(now);
+        } else if is_wanted && !id.is_latest() && (way.is_fetched || has_waited) {
+            self.inbox.merge(now, now, Some(message));
         }
         // Most neighbours have a message that we have missed, and the others see our position.
         // Overload makes every repair that slow, so those behind us are still waiting then. And

@@ -9,6 +9,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::place::Order;
 use easypeers_proto::wire::frame::{Want, Way, Wish};
 
+use super::uplink::Uplink;
 use crate::map::Map;
 use crate::message::{LinkId, Signed};
 use crate::time::Mono;
@@ -28,6 +29,9 @@ const MAX_SLOW_ANSWER_BYTES: usize = 32 << 10;
 /// The most small messages and bytes that an answer takes along from behind a backlog of large
 /// ones.
 const MAX_PREVIEW: (usize, usize) = (128, 32 << 10);
+
+/// The most consecutive messages that we ask for although we have them, to join two gaps.
+const MAX_REPEATED_RUN: usize = 16;
 
 /// The most messages and bytes from before its start that a newcomer gets of each log. It keeps
 /// them for members that are away, and the last one proves the log's position.
@@ -122,10 +126,8 @@ pub(super) struct Path {
     /// A source that had the next message and did not send it. That is a fault unless the message
     /// is old or has ended the stream.
     pub(super) suspect: Option<LinkId>,
-    /// A large message of our own log that no neighbour has confirmed, and when one should have.
-    pub(super) timed: Option<(u64, Mono)>,
-    /// Until this time, our own log takes the shared paths to spare our uplink.
-    pub(super) shared_until: Mono,
+    /// The source is our first and does not know that yet, so the other neighbours must not stop.
+    pub(super) is_untold: bool,
     /// The cost of the path by which the newest message came.
     pub(super) cost: u32,
     /// The number of the last message that cost more than the one before it. A neighbour's cost
@@ -140,6 +142,7 @@ impl Path {
         match self.source {
             None => Wish::Open,
             Some(source) if source == link || self.former == Some(link) => Wish::Send,
+            Some(_) if self.is_untold => Wish::Open,
             Some(_) => Wish::Stop,
         }
     }
@@ -171,6 +174,7 @@ pub(super) struct Log {
     pub(super) changed: Mono,
     pub(super) remotes: Map<LinkId, Remote>,
     pub(super) path: Path,
+    pub(super) uplink: Uplink,
     pub(super) fetch: Option<Fetch>,
     /// Since when we have lacked a message without getting any closer to it.
     pub(super) stuck_since: Option<Mono>,
@@ -220,12 +224,20 @@ impl Log {
         self.entries.get(self.index_after(self.have))
     }
 
-    /// The number up to which we ask for the first gap. Small messages that have overtaken the rest
-    /// of an answer do not end it, because a second copy costs less than a WANT for each part.
+    /// The end of the gaps that we ask for with one WANT. A few small messages that have overtaken
+    /// large ones do not separate two gaps, because a second copy costs less than another WANT.
     pub(super) fn end_of_gaps(&self) -> Option<u64> {
-        let mut later = self.entries.range(self.index_after(self.have)..);
-        let next = later.find(|entry| !entry.way.is_fetched || entry.message.is_large());
-        Some(next?.number().saturating_sub(1))
+        let (mut end, mut previous, mut run) = (None, self.have, 0usize);
+        for entry in self.entries.range(self.index_after(self.have)..) {
+            if entry.number() > previous.saturating_add(1) {
+                (end, run) = (Some(entry.number().saturating_sub(1)), 0);
+            }
+            (previous, run) = (entry.number(), run.saturating_add(1));
+            if entry.message.is_large() || run > MAX_REPEATED_RUN {
+                break;
+            }
+        }
+        end
     }
 
     /// The last message before the first gap.

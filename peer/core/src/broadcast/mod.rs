@@ -36,11 +36,13 @@
 //! - `log` and `logs` keep the messages.
 //! - `incoming` accepts a message, within the rate limits of `authors` and `strangers`, and `inbox`
 //!   gives it to the application in order. `current` does that for values with `latest`.
-//! - `paths` chooses where it is pushed, by the load that `traffic` measures.
-//! - `positions` and `fetch` find and repair losses, which `queues` tells from delays.
+//! - `paths` chooses where it is pushed, by the load that `traffic` and `uplink` measure.
+//! - `positions` finds missing messages, `fetch` and `answers` repair them, and `losses` gives them
+//!   up. `queues` tells them from delayed ones.
 //! - `publisher`, `outgoing` and `handover` send our own messages and see them confirmed.
 //! - `large` transfers pieces.
 
+mod answers;
 mod authors;
 mod current;
 mod fetch;
@@ -51,6 +53,7 @@ mod interface;
 mod large;
 mod log;
 mod logs;
+mod losses;
 mod outgoing;
 mod paths;
 mod positions;
@@ -60,6 +63,7 @@ mod strangers;
 #[cfg(test)]
 mod tests;
 mod traffic;
+mod uplink;
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -159,6 +163,8 @@ pub struct Broadcast {
     congested_until: Mono,
     /// Until this time we are finding links after we had none, and fetch without waiting.
     relinks_until: Mono,
+    /// Until this time we are reading what has piled up during a pause of this peer.
+    woke_until: Mono,
     /// Until this time we expect more losses.
     repairs_until: Mono,
     /// When our last outage began or was noticed, in milliseconds since 1970.
@@ -205,6 +211,7 @@ impl Broadcast {
             pushed_at: Mono::ZERO,
             congested_until: Mono::ZERO,
             relinks_until: Mono::ZERO,
+            woke_until: Mono::ZERO,
             repairs_until: Mono::ZERO,
             outage_ms: 0,
             expects_return: false,
@@ -255,7 +262,7 @@ impl Broadcast {
                 self.advance_tree(now, neighbors, false);
             }
             Input::LinkGone(link) => self.forget_link(clocks, neighbors, link),
-            Input::Woke => self.on_wake(now),
+            Input::Woke => self.on_wake(now, neighbors),
             Input::Leave => self.tell_due(clocks, now + Duration::from_secs(60)),
             Input::Timeout => self.on_timeout(clocks, neighbors),
         }
@@ -272,7 +279,8 @@ impl Broadcast {
         }
         let next_review = self.timers.peek().map(|Reverse((due, _))| *due);
         for due in self.positions_deadline().into_iter().chain(next_review) {
-            if due <= now {
+            // A sleep is no sign of overload.
+            if due <= now && now >= self.woke_until {
                 self.traffic.note_timer(now, due);
             }
         }
@@ -295,8 +303,11 @@ impl Broadcast {
     }
 
     /// Starts every wait for a message again, because nothing could arrive while we were paused.
-    fn on_wake(&mut self, now: Mono) {
-        self.inbox.merge(now, now + WAKING_TIME, None);
+    fn on_wake(&mut self, now: Mono, neighbors: &Neighbors) {
+        // A link that has filled its window brings the neighbour's positions a round trip later.
+        let until = now + WAKING_TIME + neighbors.median_round_trip();
+        self.inbox.merge(now, until, None);
+        self.woke_until = now + RELINK_TIME;
         self.large.on_wake(now);
         for log in self.logs.by_id.values_mut() {
             log.stuck_since = log.stuck_since.and(Some(now));
@@ -390,6 +401,7 @@ impl Broadcast {
         if self.outlets.is_empty() {
             self.first_link.get_or_insert(now);
             self.relinks_until = now + RELINK_TIME;
+            self.inbox.merge_until(now + WAKING_TIME);
             self.handover.on_relink(now);
         }
         if let Some(peer) = neighbors.up_peer(link) {
@@ -409,10 +421,12 @@ impl Broadcast {
         }
         if self.outlets.is_empty() {
             self.handover.on_relink(now);
+            // The links may have ended in the middle of what had piled up during our pause.
+            self.inbox.merge_until(self.woke_until);
         }
         self.remember_promises(now, link);
         self.logs.by_id.retain(|id, log| {
-            if (log.remotes.remove(&link)).is_some_and(|remote| remote.pushed >= log.have) {
+            if (log.remotes.remove(&link)).is_some_and(|remote| remote.pushed > 0) {
                 log.queued_until = Mono::ZERO;
             }
             if log.fetch.take_if(|fetch| fetch.link == link).is_some() {

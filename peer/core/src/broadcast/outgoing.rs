@@ -9,6 +9,7 @@ use easypeers_proto::crypto::place::{Lane, LogId};
 use easypeers_proto::wire::frame::{Frame, Positions, Way};
 
 use super::handover::Witness;
+use super::log::Log;
 use super::publisher::Pending;
 use super::{Broadcast, Output, class, large};
 use crate::count::add;
@@ -85,9 +86,16 @@ impl Broadcast {
             };
             let message = pending.message;
             let log = message.log.and_then(|id| self.logs.get_mut(id));
+            let cost = |log: &mut Log| {
+                let readers = log
+                    .remotes
+                    .values()
+                    .map(|remote| (remote.have, remote.wish));
+                (log.uplink).cost(now, neighbors, &message, &Vec::from_iter(readers))
+            };
             let way = Way {
                 born_ms: clocks.wall_ms,
-                cost: log.map_or(0, |log| log.own_cost(now, neighbors, &message)),
+                cost: log.map_or(0, cost),
                 ..Way::default()
             };
             if message.is_manifest() {

@@ -15,16 +15,14 @@ use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::Wish;
 
 use super::Broadcast;
-use super::log::Log;
+use super::log::{Log, Remote};
+use super::uplink::SHARED_COST;
 use crate::message::{LinkId, Signed};
 use crate::neighbors::Neighbors;
 use crate::time::Mono;
 
 /// An author keeps sending if its messages are at most this far apart.
 const MAX_STREAM_GAP_MS: u64 = 10_000;
-
-/// A message with this cost takes the shared paths, because its author has a slow uplink.
-pub(super) const SHARED_COST: u32 = 1 << 20;
 
 /// A path must cost this much less than the present one to replace it. A fast link costs 4.
 const MIN_SAVING: u32 = 2;
@@ -51,6 +49,7 @@ impl Log {
         path.cost = cost;
         path.is_stream = continues_stream(message) && cost < SHARED_COST;
         if path.is_stream {
+            path.is_untold |= path.source.is_none();
             path.source = path.source.or(pusher);
         } else {
             (path.source, path.former) = (None, None);
@@ -116,8 +115,16 @@ impl Broadcast {
         let path = &mut log.path;
         let of_source = path.source.and_then(|source| log.remotes.get(&source));
         let cost = of_source.map_or(path.cost, |source| source.cost.min(path.cost));
+        // The author's own link wins a tie, because its messages need no check of their signature.
+        let saving = |remote: &Remote| {
+            if remote.cost == self.tree.link_cost(link) {
+                0
+            } else {
+                MIN_SAVING
+            }
+        };
         let is_cheaper = log.remotes.get(&link).is_some_and(|remote| {
-            remote.have >= path.rose_at && remote.cost.saturating_add(MIN_SAVING) <= cost
+            remote.have >= path.rose_at && remote.cost.saturating_add(saving(remote)) <= cost
         });
         let is_slower = was_slow(link) && !path.source.is_some_and(was_slow);
         if is_cheaper && path.is_stream && !is_shunned && !is_slower && path.source != Some(link) {

@@ -18,6 +18,7 @@ use easypeers_proto::wire::frame::{Position, Positions};
 use super::fetch::WANT_RATE;
 use super::log::{Log, Remote};
 use super::outgoing::witness;
+use super::uplink::CONFIRMATION_INTERVAL;
 use super::{Broadcast, RELINK_TIME, our_time, send};
 use crate::budget::HEARSAY;
 use crate::count::add;
@@ -206,12 +207,22 @@ impl Broadcast {
     }
 
     /// Confirms a message to its author, who is on this link, unless we have just told it
-    /// something.
-    pub(super) fn confirm_promptly(&mut self, now: Mono, link: LinkId) {
-        if let Some(outlet) = self.outlets.get_mut(&link)
-            && outlet.told_at.is_none_or(|at| now >= at + PROMPT_AFTER)
-        {
-            outlet.due = outlet.due.map(|_| now);
+    /// something. A large message cannot wait for its turn, because the author times it.
+    pub(super) fn confirm_promptly(&mut self, now: Mono, link: LinkId, is_large: bool) {
+        let interval = if is_large {
+            CONFIRMATION_INTERVAL
+        } else {
+            PROMPT_AFTER
+        };
+        if let Some(outlet) = self.outlets.get_mut(&link) {
+            let soonest = outlet.told_at.map_or(now, |at| now.max(at + interval));
+            outlet.due = outlet.due.map(|due| {
+                if is_large || soonest == now {
+                    due.min(soonest)
+                } else {
+                    due
+                }
+            });
         }
     }
 
@@ -274,14 +285,20 @@ impl Broadcast {
                     && (remote.have <= log.have || !self.traffic.is_overloaded(now));
                 frame.list.push(log.position(id, link, log.have));
                 let former = log.path.former.take_if(|_| takes_over);
-                relieved.extend(former.map(|former| (id, former)));
+                let was_untold =
+                    log.path.source == Some(link) && std::mem::take(&mut log.path.is_untold);
+                if former.is_some() || was_untold {
+                    relieved.push((id, former.filter(|_| !was_untold)));
+                }
             }
         }
         if !frame.list.is_empty() || frame.complete_ms.is_some() {
             self.out.push(send(link, frame));
         }
         for (id, former) in relieved {
-            self.mark_stale(now, id, |other| other == former);
+            self.mark_stale(now, id, |other| {
+                former.map_or(other != link, |former| other == former)
+            });
         }
     }
 

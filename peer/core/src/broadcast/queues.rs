@@ -3,23 +3,23 @@
 //! A member on a slow line is behind its neighbours although nothing is lost. If it fetched what it
 //! lacks, the second copies would share that line, and it would never catch up. So it puts a WANT
 //! off while late messages keep coming, and waits longer for an answer.
-//!
-//! An author whose uplink cannot carry a copy for each neighbour returns to the shared paths, on
-//! which it sends fewer. It says so with a cost of `SHARED_COST`, which every member passes on.
 
 use std::time::Duration;
 
 use easypeers_proto::wire::frame::Way;
 
 use super::fetch::answer_time;
-use super::incoming::MAX_DELAY;
 use super::log::{Log, Remote};
-use super::paths::SHARED_COST;
 use super::positions::Outlet;
+use super::uplink::SHARED_COST;
 use super::{Arrival, Broadcast, Headline, our_time};
 use crate::message::{BULK_THRESHOLD_BYTES, Signed};
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now, ms};
+
+/// A message that is older than this has waited in a queue. If it was fetched, and is four round
+/// trips older still, it was *missed*.
+pub(super) const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// The slow line may be a forwarder's. Up to this many bytes that it owes us are therefore fetched
 /// from another neighbour, which then replaces it.
@@ -28,11 +28,8 @@ const MAX_TRIAL_BYTES: u64 = 24 << 10;
 /// How long a link counts as slow after messages have piled up on it.
 const SLOW_LINK_TIME: Duration = Duration::from_secs(30);
 
-/// How long an author with a slow uplink stays on the shared paths.
-const SLOW_UPLINK_TIME: Duration = Duration::from_secs(120);
-
 /// Whether a message was pushed, and has waited in a queue.
-const fn is_backlog(now: Now, way: Way) -> bool {
+pub(super) const fn is_backlog(now: Now, way: Way) -> bool {
     !way.is_fetched && way.born_ms.saturating_add(ms(MAX_DELAY)) < now.wall_ms
 }
 
@@ -53,29 +50,13 @@ impl Outlet {
 }
 
 impl Log {
-    /// The cost with which this message of our own log starts. The uplink counts as slow if a large
-    /// message is late at all of several neighbours.
-    pub(super) fn own_cost(&mut self, now: Mono, neighbors: &Neighbors, message: &Signed) -> u32 {
-        let confirmed = self.remotes.values().map(|remote| remote.have).max();
-        let path = &mut self.path;
-        (path.timed).take_if(|(number, _)| Some(*number) <= confirmed || self.remotes.len() < 2);
-        if path.timed.is_some_and(|(_, due)| due < now) {
-            path.shared_until = now + SLOW_UPLINK_TIME;
-        }
-        if path.timed.is_none() && message.is_large() {
-            let due = now + MAX_DELAY + neighbors.median_round_trip() * 2;
-            path.timed = Some((message.sequence, due));
-        }
-        SHARED_COST.saturating_mul((now < path.shared_until).into())
-    }
-
     /// Until when we expect the messages that this neighbour has and we lack to come by themselves.
     /// An author with a slow uplink is always ahead, and must not send a copy to each neighbour.
     pub(super) fn queued_until(&self, remote: &Remote, is_author: bool) -> Mono {
-        match is_author && remote.cost >= SHARED_COST && !remote.has_more {
-            true => self.queued_until.max(self.changed + MAX_DELAY * 2),
-            false => self.queued_until,
-        }
+        let spares = is_author && remote.cost >= SHARED_COST && !remote.has_more;
+        let since = self.stuck_since.filter(|_| spares);
+        self.queued_until
+            .max(since.map_or(Mono::ZERO, |since| since + MAX_DELAY))
     }
 
     /// Notes whether the messages that we lack are queued behind this new one.
@@ -133,6 +114,8 @@ impl Broadcast {
             && let Some(log) = message.log.and_then(|id| self.logs.get_mut(id))
             // A copy of a fetched message shows no queue of pushed ones.
             && log.entry(message.sequence).is_some_and(|entry| !entry.way.is_fetched)
+            // We ask for some small messages again on purpose, to join gaps.
+            && (message.bytes as usize > BULK_THRESHOLD_BYTES || log.behind_gap().is_none())
             && let Some(remote) = log.remotes.get_mut(&message.link)
             && (remote.pushed.saturating_add(1)..=remote.asked_through).contains(&message.sequence)
         {

@@ -3,6 +3,7 @@
 
 mod backlog;
 mod current;
+mod mixed;
 mod photos;
 mod room;
 mod slow_lines;

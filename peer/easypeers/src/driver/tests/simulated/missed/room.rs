@@ -164,6 +164,11 @@ pub(super) struct Sent {
     times: Vec<Instant>,
 }
 
+/// The highest latency of these values at this reader.
+pub(super) fn slowest(reader: &Person, sent: &Sent) -> Duration {
+    reader.latencies(sent).into_iter().max().unwrap()
+}
+
 pub(super) struct Person {
     pub(super) host: Host,
     pub(super) process: Process,

@@ -1,18 +1,13 @@
 //! One member has a slow or long line. It must not download messages twice, or delay the others.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 use futures_util::future::{join, join_all, join3};
 use tokio::time::sleep;
 
 use super::super::{ms, seconds, until};
-use super::room::{Person, Sent, on_both_transports};
+use super::room::{Person, on_both_transports, slowest};
 use crate::ChannelOptions;
-
-fn slowest(reader: &Person, sent: &Sent) -> Duration {
-    reader.latencies(sent).into_iter().max().unwrap()
-}
 
 #[test]
 #[ignore = "slow"]
@@ -182,4 +177,32 @@ fn on_fast_lines_large_values_take_one_hop() {
             }
         }
     });
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_author_with_a_slow_uplink_soon_stops_sending_a_copy_to_each_neighbour() {
+    for (bytes, pause, count, limit_s) in
+        [(8000, 250, 60, 2), (2000, 100, 150, 2), (8000, 1, 40, 11)]
+    {
+        on_both_transports(None, async |room| {
+            let [readers @ .., anna] = room.fill::<6>().await;
+            sleep(seconds(10)).await;
+            anna.host.limit_uplink(400_000.0);
+            anna.stream("before", 4, 50, ms(500)).await;
+            let before = anna.peer.stats().bytes_sent;
+            let stream = anna.stream("strokes", count, bytes, ms(pause));
+            let (strokes, chat) = join(stream, anna.stream("chat", 30, 50, ms(500))).await;
+            sleep(seconds(1)).await;
+            for reader in &readers {
+                let worst = (slowest(reader, &strokes), slowest(reader, &chat));
+                assert!(
+                    worst.0 < seconds(limit_s) && worst.1 < ms(2500),
+                    "{worst:?}"
+                );
+            }
+            let sent = (anna.peer.stats().bytes_sent - before) as f64;
+            assert!(sent < 1.7 * f64::from(count) * bytes as f64, "{sent} bytes");
+        });
+    }
 }

@@ -1,0 +1,77 @@
+//! Keeps an author from sending more copies of its large messages than its uplink can carry.
+//!
+//! On its own paths, an author sends a copy to each neighbour. It returns to the shared paths, on
+//! which it sends fewer, for a burst of large messages, and if most neighbours confirm one late.
+//! It says so with a cost of [`SHARED_COST`], which every member passes on.
+
+use std::time::Duration;
+
+use easypeers_proto::wire::frame::Wish;
+
+use crate::message::Signed;
+use crate::neighbors::Neighbors;
+use crate::time::Mono;
+
+/// A message with this cost takes the shared paths.
+pub(super) const SHARED_COST: u32 = 1 << 20;
+
+/// An author's neighbours confirm its large messages at most this far apart.
+pub(super) const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A confirmation is late after this time, on top of a round trip and a quarter.
+const CONFIRMATION_TIME: Duration = Duration::from_millis(250);
+
+/// The most bytes of unconfirmed large messages, in all their copies, before they count as a burst.
+const MAX_UNCONFIRMED_BYTES: usize = 128 << 10;
+
+/// How long an author stays on the shared paths after a burst, and after a late confirmation.
+const BURST_TIME: Duration = Duration::from_secs(2);
+const SLOW_UPLINK_TIME: Duration = Duration::from_secs(60);
+
+/// What we know of how fast the large messages of one of our own logs leave.
+#[derive(Debug, Default)]
+pub(super) struct Uplink {
+    /// The number of an unconfirmed large message, and when most neighbours should have confirmed
+    /// it. On the shared paths, it has no such time, and one neighbour is enough.
+    timed: Option<(u64, Option<Mono>)>,
+    /// The last two such messages. A neighbour that lacks both is new or gone, and does not count.
+    confirmed: [u64; 2],
+    /// The bytes of the timed message and of the large ones after it.
+    bytes: usize,
+    shared_until: Mono,
+}
+
+impl Uplink {
+    /// The cost with which this message starts. `readers` has each neighbour's position and wish.
+    pub(super) fn cost(
+        &mut self,
+        now: Mono,
+        neighbors: &Neighbors,
+        message: &Signed,
+        readers: &[(u64, Wish)],
+    ) -> u32 {
+        let links = readers.len();
+        if let Some((number, due)) = self.timed {
+            let count = |least| readers.iter().filter(|(have, _)| *have >= least).count();
+            let needed = due.map_or(1, |_| count(self.confirmed[0]).div_ceil(2));
+            if links < 2 || count(number) >= needed {
+                (self.timed, self.bytes) = (None, 0);
+                self.confirmed = [self.confirmed[1], number];
+            } else if due.is_some_and(|due| due < now) {
+                self.shared_until = now + SLOW_UPLINK_TIME;
+            }
+        }
+        if message.is_large() {
+            self.bytes = self.bytes.saturating_add(message.bytes.len());
+            if self.bytes.saturating_mul(links) > MAX_UNCONFIRMED_BYTES {
+                self.shared_until = self.shared_until.max(now + BURST_TIME);
+            }
+            let direct = readers.iter().filter(|(_, wish)| *wish == Wish::Send);
+            let is_direct = direct.count() > links / 2 && now >= self.shared_until;
+            let due = now + neighbors.median_round_trip() * 5 / 4 + CONFIRMATION_TIME;
+            self.timed
+                .get_or_insert((message.sequence, is_direct.then_some(due)));
+        }
+        SHARED_COST.saturating_mul((now < self.shared_until).into())
+    }
+}
