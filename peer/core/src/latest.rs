@@ -102,6 +102,8 @@ pub struct Around<'a> {
     pub moving_keys: usize,
     /// This peer is short of CPU time.
     pub is_saturated: bool,
+    /// Our large values are piling up on our uplink.
+    pub is_backed_up: bool,
 }
 
 /// What the owner of [`Values`] has to do next. `C` identifies a caller that waits for its result.
@@ -218,7 +220,7 @@ impl<C> Values<C> {
 
     /// Starts a value on its way, unless it is a broadcast whose key rests.
     fn offer(&mut self, now: Mono, offer: Offer<C>, around: Around<'_>) {
-        let rest = throttle::rest(around);
+        let rest = throttle::rest(around, offer.value.item.len());
         let offer = match offer.value.to {
             Some(_) => Some(offer),
             None => self.throttle.pass(now, offer, rest),

@@ -92,6 +92,14 @@ impl Broadcast {
         }
     }
 
+    /// Whether the large messages of this log of ours are piling up on our uplink.
+    pub(crate) fn is_backed_up(&self, now: Mono, id: LogId) -> bool {
+        self.logs.get(id).is_some_and(|log| {
+            let confirmed = log.remotes.values().map(|remote| remote.have).max();
+            confirmed.is_some_and(|confirmed| log.uplink.is_backed_up(now, confirmed))
+        })
+    }
+
     /// How many keys of other members are moving.
     pub(crate) fn moving_keys(&self, now: Now) -> usize {
         let since_ms = now.wall_ms.saturating_sub(ms(MOVING_FOR));

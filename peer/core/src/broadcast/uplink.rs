@@ -31,9 +31,10 @@ const SLOW_UPLINK_TIME: Duration = Duration::from_secs(60);
 /// What we know of how fast the large messages of one of our own logs leave.
 #[derive(Debug, Default)]
 pub(super) struct Uplink {
-    /// The number of an unconfirmed large message, and when most neighbours should have confirmed
-    /// it. On the shared paths, it has no such time, and one neighbour is enough.
-    timed: Option<(u64, Option<Mono>)>,
+    /// The number of an unconfirmed large message, and when its confirmations are due.
+    timed: Option<(u64, Mono)>,
+    /// That message went straight to most neighbours, so most must confirm it. Otherwise one does.
+    is_direct: bool,
     /// The last two such messages. A neighbour that lacks both is new or gone, and does not count.
     confirmed: [u64; 2],
     /// The bytes of the timed message and of the large ones after it.
@@ -42,6 +43,11 @@ pub(super) struct Uplink {
 }
 
 impl Uplink {
+    /// Whether a large message is late, given the highest position of any neighbour.
+    pub(super) fn is_backed_up(&self, now: Mono, confirmed: u64) -> bool {
+        (self.timed).is_some_and(|(number, due)| confirmed < number && due < now)
+    }
+
     /// The cost with which this message starts. `readers` has each neighbour's position and wish.
     pub(super) fn cost(
         &mut self,
@@ -53,24 +59,28 @@ impl Uplink {
         let links = readers.len();
         if let Some((number, due)) = self.timed {
             let count = |least| readers.iter().filter(|(have, _)| *have >= least).count();
-            let needed = due.map_or(1, |_| count(self.confirmed[0]).div_ceil(2));
-            if links < 2 || count(number) >= needed {
+            let needed = match self.is_direct {
+                true => count(self.confirmed[0]).div_ceil(2),
+                false => links.min(1),
+            };
+            if count(number) >= needed {
                 (self.timed, self.bytes) = (None, 0);
                 self.confirmed = [self.confirmed[1], number];
-            } else if due.is_some_and(|due| due < now) {
+            } else if self.is_direct && due < now {
                 self.shared_until = now + SLOW_UPLINK_TIME;
             }
         }
         if message.is_large() {
             self.bytes = self.bytes.saturating_add(message.bytes.len());
-            if self.bytes.saturating_mul(links) > MAX_UNCONFIRMED_BYTES {
+            if links > 1 && self.bytes.saturating_mul(links) > MAX_UNCONFIRMED_BYTES {
                 self.shared_until = self.shared_until.max(now + BURST_TIME);
             }
-            let direct = readers.iter().filter(|(_, wish)| *wish == Wish::Send);
-            let is_direct = direct.count() > links / 2 && now >= self.shared_until;
-            let due = now + neighbors.median_round_trip() * 5 / 4 + CONFIRMATION_TIME;
-            self.timed
-                .get_or_insert((message.sequence, is_direct.then_some(due)));
+            if self.timed.is_none() {
+                let direct = readers.iter().filter(|(_, wish)| *wish == Wish::Send);
+                self.is_direct = direct.count() > (links / 2).max(1) && now >= self.shared_until;
+                let due = now + neighbors.median_round_trip() * 5 / 4 + CONFIRMATION_TIME;
+                self.timed = Some((message.sequence, due));
+            }
         }
         SHARED_COST.saturating_mul((now < self.shared_until).into())
     }

@@ -106,6 +106,7 @@ impl World {
             backlog: self.queue.len(),
             moving_keys: 0,
             is_saturated: false,
+            is_backed_up: false,
         };
         self.values.send(self.now, value, (key, self.calls), around);
         self.last.insert(key, (self.calls, to));
@@ -202,6 +203,7 @@ impl World {
                     backlog: self.queue.len(),
                     moving_keys: 0,
                     is_saturated: false,
+                    is_backed_up: false,
                 };
                 self.values.advance(self.now, around);
             }

@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use super::{Around, Call, Value};
+use crate::message::BULK_THRESHOLD_BYTES;
 use crate::time::Mono;
 
 /// The values per second that all keys of a room share: if members have to forward them, and if
@@ -28,8 +29,12 @@ const MAX_REST: Duration = Duration::from_secs(1);
 /// The most keys that rest. The others are slowed only by the rate limit.
 const MAX_RESTING_KEYS: usize = 256;
 
-/// How long each of our keys rests.
-pub(super) fn rest(around: Around<'_>) -> Duration {
+/// How long a key rests after a value of this many bytes.
+pub(super) fn rest(around: Around<'_>, bytes: usize) -> Duration {
+    // A value that is queued on a link cannot be replaced any more.
+    if around.is_backed_up && bytes > BULK_THRESHOLD_BYTES {
+        return MAX_REST;
+    }
     let budget = match around {
         Around { far: 0, .. } => DATAGRAM_BUDGET,
         _ if around.is_saturated => SATURATED_BUDGET,

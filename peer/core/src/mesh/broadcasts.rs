@@ -221,6 +221,12 @@ impl Mesh {
         self.broadcast.moving_keys(now)
     }
 
+    /// Whether our large values with `latest` are piling up on our uplink.
+    pub(crate) fn is_backed_up(&self, now: Mono) -> bool {
+        let id = LogId::new(self.neighbors.me(), self.neighbors.epoch(), true);
+        self.broadcast.is_backed_up(now, id)
+    }
+
     /// Stops offering a broadcast to neighbours.
     pub fn discard(&mut self, message: &Signed) {
         self.broadcast.discard(message);

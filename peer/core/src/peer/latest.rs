@@ -51,6 +51,7 @@ impl Peer {
             backlog: self.sender.keyed().saturating_add(self.callers.keyed()),
             moving_keys: self.mesh.moving_keys(self.now),
             is_saturated: self.stretch.is_saturated,
+            is_backed_up: self.mesh.is_backed_up(self.now.mono),
         };
         self.values.is_slowed = self.mesh.is_paused();
         act(&mut self.values, self.now.mono, around);

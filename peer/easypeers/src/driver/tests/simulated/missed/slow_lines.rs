@@ -206,3 +206,32 @@ fn an_author_with_a_slow_uplink_soon_stops_sending_a_copy_to_each_neighbour() {
         });
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn latest_values_that_exceed_the_uplink_are_replaced_instead_of_queued() {
+    for members in [2, 5] {
+        on_both_transports(None, async |room| {
+            let mut people = Vec::new();
+            for number in 0..members {
+                people.push(room.join(number).await);
+            }
+            sleep(seconds(20)).await;
+            let (anna, readers) = people.split_first().unwrap();
+            anna.host.limit_uplink(240_000.0);
+            let channel = anna.peer.channel_sender("game").unwrap();
+            let send = async |number: u32| {
+                sleep(ms(33) * number).await;
+                let (world, latest) = (format!("{number:2000}"), ChannelOptions::latest("world"));
+                anna.process
+                    .run(channel.send_with(&world, latest))
+                    .await
+                    .unwrap();
+            };
+            join(join_all((0..600).map(send)), sleep(seconds(24))).await;
+            for reader in readers {
+                assert_eq!(reader.read("game").last().unwrap().trim(), "599");
+            }
+        });
+    }
+}
