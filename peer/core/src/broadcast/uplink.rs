@@ -18,7 +18,8 @@ pub(super) const SHARED_COST: u32 = 1 << 20;
 /// An author's neighbours confirm its large messages at most this far apart.
 pub(super) const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A confirmation is late after this time, on top of a round trip and a quarter.
+/// A confirmation is late after this time, on top of a round trip and a quarter. If we have stalled
+/// ourselves, it may be waiting to be read, and gets longer.
 const CONFIRMATION_TIME: Duration = Duration::from_millis(250);
 
 /// The most bytes of unconfirmed large messages, in all their copies, before they count as a burst.
@@ -66,7 +67,7 @@ impl Uplink {
             if count(number) >= needed {
                 (self.timed, self.bytes) = (None, 0);
                 self.confirmed = [self.confirmed[1], number];
-            } else if self.is_direct && due < now {
+            } else if self.is_direct && due + neighbors.lateness(now) * 2 < now {
                 self.shared_until = now + SLOW_UPLINK_TIME;
             }
         }
