@@ -325,7 +325,7 @@ impl Broadcast {
             };
             // A second copy would have to share the slow line, and we would never catch up.
             let due = due.max(
-                log.queued_until(remote, is_author)
+                log.queued_until(remote, is_author, round_trip(neighbors, *link))
                     .min(overdue + MAX_QUEUE_WAIT),
             );
             let due = (due + delay.unwrap_or_default()).max(allowed);

@@ -23,7 +23,7 @@ use super::{Broadcast, RELINK_TIME, our_time, send};
 use crate::budget::HEARSAY;
 use crate::count::add;
 use crate::message::{LinkId, Signed};
-use crate::neighbors::Neighbors;
+use crate::neighbors::{Link, Neighbors};
 use crate::rate::TokenBucket;
 use crate::time::{Mono, Now};
 
@@ -366,6 +366,9 @@ impl Broadcast {
         if position.kept == 0 && position.have > log.top() {
             let born_ms = our_time(clocks, neighbors, link, position.born_ms);
             log.born_ms = log.born_ms.max(born_ms);
+        }
+        if let Some(round_trip) = neighbors.get(link).and_then(Link::rtt) {
+            (log.uplink).on_position(clocks.mono, position.have, round_trip);
         }
         let was_withheld = log.have > 0 && !log.remotes.contains_key(&link);
         if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {

@@ -25,6 +25,9 @@ pub(super) const MAX_DELAY: Duration = Duration::from_secs(1);
 /// from another neighbour, which then replaces it.
 const MAX_TRIAL_BYTES: u64 = 24 << 10;
 
+/// How long we wait for the shared paths before we ask an author that spares its uplink.
+const DETOUR_TIME: Duration = Duration::from_millis(400);
+
 /// How long a link counts as slow after messages have piled up on it.
 const SLOW_LINK_TIME: Duration = Duration::from_secs(30);
 
@@ -52,11 +55,16 @@ impl Outlet {
 impl Log {
     /// Until when we expect the messages that this neighbour has and we lack to come by themselves.
     /// An author with a slow uplink is always ahead, and must not send a copy to each neighbour.
-    pub(super) fn queued_until(&self, remote: &Remote, is_author: bool) -> Mono {
+    pub(super) fn queued_until(
+        &self,
+        remote: &Remote,
+        is_author: bool,
+        round_trip: Duration,
+    ) -> Mono {
         let spares = is_author && remote.cost >= SHARED_COST && !remote.has_more;
         let since = self.stuck_since.filter(|_| spares);
         self.queued_until
-            .max(since.map_or(Mono::ZERO, |since| since + MAX_DELAY))
+            .max(since.map_or(Mono::ZERO, |since| since + DETOUR_TIME + round_trip))
     }
 
     /// Notes whether the messages that we lack are queued behind this new one.

@@ -1,8 +1,10 @@
 //! Keeps an author from sending more copies of its large messages than its uplink can carry.
 //!
 //! On its own paths, an author sends a copy to each neighbour. It returns to the shared paths, on
-//! which it sends fewer, for a burst of large messages, and if most neighbours confirm one late.
-//! It says so with a cost of [`SHARED_COST`], which every member passes on.
+//! which it sends fewer, while those copies would exceed its *budget*, and if most neighbours
+//! confirm one late. It says so with a cost of [`SHARED_COST`], which every member passes on.
+//!
+//! The budget starts low, and rises when a confirmation shows that a message has left quickly.
 
 use std::time::Duration;
 
@@ -16,16 +18,20 @@ use crate::time::Mono;
 pub(super) const SHARED_COST: u32 = 1 << 20;
 
 /// An author's neighbours confirm its large messages at most this far apart.
-pub(super) const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(30);
 
 /// A confirmation is late after this time, on top of a round trip and a quarter. If we have stalled
 /// ourselves, it may be waiting to be read, and gets longer.
 const CONFIRMATION_TIME: Duration = Duration::from_millis(250);
 
-/// The most bytes of unconfirmed large messages, in all their copies, before they count as a burst.
-const MAX_UNCONFIRMED_BYTES: usize = 128 << 10;
+/// The bounds of the budget, in bytes per second. The upper one spares the author's CPU time.
+const BUDGET_BOUNDS: (f32, f32) = (96e3, 1e6);
 
-/// How long an author stays on the shared paths after a burst, and after a late confirmation.
+/// The copies of a burst may use up the budget of this much time.
+const MAX_BURST: Duration = Duration::from_millis(500);
+
+/// How long an author stays on the shared paths once it is above its budget, and after a late
+/// confirmation.
 const BURST_TIME: Duration = Duration::from_secs(2);
 const SLOW_UPLINK_TIME: Duration = Duration::from_secs(60);
 
@@ -38,8 +44,12 @@ pub(super) struct Uplink {
     is_direct: bool,
     /// The last two such messages. A neighbour that lacks both is new or gone, and does not count.
     confirmed: [u64; 2],
-    /// The bytes of the timed message and of the large ones after it.
-    bytes: usize,
+    /// When the timed message was sent, and its bytes.
+    sample: (Mono, usize),
+    /// Half the highest rate at which a message has left, in bytes per second.
+    budget: f32,
+    /// The copies so far use up the budget until this time.
+    spent_until: Mono,
     shared_until: Mono,
 }
 
@@ -47,6 +57,15 @@ impl Uplink {
     /// Whether a large message is late, given the highest position of any neighbour.
     pub(super) fn is_backed_up(&self, now: Mono, confirmed: u64) -> bool {
         (self.timed).is_some_and(|(number, due)| confirmed < number && due < now)
+    }
+
+    /// Raises the budget if this position of a neighbour confirms the timed message quickly.
+    pub(super) fn on_position(&mut self, now: Mono, have: u64, round_trip: Duration) {
+        if self.timed.is_some_and(|(number, _)| number <= have) {
+            let (sent, bytes) = self.sample;
+            let time = now.saturating_sub(sent + round_trip).as_secs_f32();
+            self.budget = self.budget.max(bytes as f32 / time.max(0.001) / 2.0);
+        }
     }
 
     /// The cost with which this message starts. `readers` has each neighbour's position and wish.
@@ -65,15 +84,19 @@ impl Uplink {
                 false => links.min(1),
             };
             if count(number) >= needed {
-                (self.timed, self.bytes) = (None, 0);
+                self.timed = None;
                 self.confirmed = [self.confirmed[1], number];
             } else if self.is_direct && due + neighbors.lateness(now) * 2 < now {
-                self.shared_until = now + SLOW_UPLINK_TIME;
+                (self.shared_until, self.budget) = (now + SLOW_UPLINK_TIME, 0.0);
             }
         }
         if message.is_large() {
-            self.bytes = self.bytes.saturating_add(message.bytes.len());
-            if links > 1 && self.bytes.saturating_mul(links) > MAX_UNCONFIRMED_BYTES {
+            let copies = message.bytes.len().saturating_mul(links) as f32;
+            let time = Duration::from_secs_f32(
+                copies / self.budget.clamp(BUDGET_BOUNDS.0, BUDGET_BOUNDS.1),
+            );
+            self.spent_until = (self.spent_until.max(now) + time).min(now + MAX_BURST * 2);
+            if links > 1 && self.spent_until > now + MAX_BURST {
                 self.shared_until = self.shared_until.max(now + BURST_TIME);
             }
             if self.timed.is_none() {
@@ -81,6 +104,7 @@ impl Uplink {
                 self.is_direct = direct.count() > (links / 2).max(1) && now >= self.shared_until;
                 let due = now + neighbors.median_round_trip() * 5 / 4 + CONFIRMATION_TIME;
                 self.timed = Some((message.sequence, due));
+                self.sample = (now, message.bytes.len());
             }
         }
         SHARED_COST.saturating_mul((now < self.shared_until).into())

@@ -183,7 +183,7 @@ fn on_fast_lines_large_values_take_one_hop() {
 #[ignore = "slow"]
 fn an_author_with_a_slow_uplink_soon_stops_sending_a_copy_to_each_neighbour() {
     for (bytes, pause, count, limit_s) in
-        [(8000, 250, 60, 2), (2000, 100, 150, 2), (8000, 1, 40, 11)]
+        [(8000, 250, 60, 2), (2000, 100, 150, 2), (8000, 1, 40, 9)]
     {
         on_both_transports(None, async |room| {
             let [readers @ .., anna] = room.fill::<6>().await;
@@ -197,7 +197,7 @@ fn an_author_with_a_slow_uplink_soon_stops_sending_a_copy_to_each_neighbour() {
             for reader in &readers {
                 let worst = (slowest(reader, &strokes), slowest(reader, &chat));
                 assert!(
-                    worst.0 < seconds(limit_s) && worst.1 < ms(2500),
+                    worst.0 < seconds(limit_s) && worst.1 < ms(1500),
                     "{worst:?}"
                 );
             }
@@ -234,4 +234,22 @@ fn latest_values_that_exceed_the_uplink_are_replaced_instead_of_queued() {
             }
         });
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_author_with_a_fast_uplink_soon_sends_100_kilobytes_a_second_to_each_neighbour() {
+    on_both_transports(None, async |room| {
+        room.latency_ms.store(25, Relaxed);
+        let [readers @ .., anna] = room.fill::<6>().await;
+        let snapshots = anna.stream("snapshots", 120, 5000, ms(50)).await;
+        sleep(seconds(1)).await;
+        for reader in &readers {
+            let last = reader.latencies(&snapshots).pop().unwrap();
+            assert!(
+                last < ms(80) && slowest(reader, &snapshots) < ms(500),
+                "{last:?}"
+            );
+        }
+    });
 }
