@@ -422,7 +422,9 @@ impl Broadcast {
         if self.outlets.is_empty() {
             self.handover.on_relink(now);
             // The links may have ended in the middle of what had piled up during our pause.
-            self.inbox.merge_until(self.woke_until);
+            if self.listed > 1 {
+                self.inbox.merge_until(self.woke_until);
+            }
         }
         self.remember_promises(now, link);
         self.logs.by_id.retain(|id, log| {
