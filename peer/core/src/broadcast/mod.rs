@@ -108,6 +108,10 @@ const RELINK_TIME: Duration = Duration::from_secs(3);
 /// up.
 const LATE_LINK_TIME: Duration = Duration::from_secs(7);
 
+/// If all other members have vanished, we wait this long for one to return before we give a large
+/// message up. A short outage looks like a crash.
+const RETURN_TIME: Duration = Duration::from_secs(10);
+
 /// After a pause of this peer, reading what has arrived on its links takes about this long.
 const WAKING_TIME: Duration = Duration::from_millis(250);
 
@@ -157,6 +161,8 @@ pub struct Broadcast {
     pub(crate) handover: Handover,
     asks: TokenBucket,
     first_link: Option<Mono>,
+    /// When we last lost our last link.
+    unlinked_at: Mono,
     /// When a neighbour last pushed a new message of a log to us.
     pushed_at: Mono,
     /// Until this time, our line is taken to be full of late answers.
@@ -208,6 +214,7 @@ impl Broadcast {
             handover: Handover::default(),
             asks: TokenBucket::full(Mono::ZERO, ASK_RATE),
             first_link: None,
+            unlinked_at: Mono::ZERO,
             pushed_at: Mono::ZERO,
             congested_until: Mono::ZERO,
             relinks_until: Mono::ZERO,
@@ -287,7 +294,9 @@ impl Broadcast {
         self.run_timers(clocks, neighbors, Some(now));
         self.spare_trackers(now, neighbors);
         self.tell_due(clocks, now);
-        if self.expects_links(now, neighbors) {
+        let awaits_return =
+            self.outlets.is_empty() && self.expects_return && now < self.unlinked_at + RETURN_TIME;
+        if awaits_return || self.expects_links(now, neighbors) {
             self.large.await_links(now);
         }
         let is_current = |message: &Signed| self.logs.is_current(message);
@@ -421,6 +430,7 @@ impl Broadcast {
         }
         if self.outlets.is_empty() {
             self.handover.on_relink(now);
+            self.unlinked_at = now;
             // The links may have ended in the middle of what had piled up during our pause.
             if self.listed > 1 {
                 self.inbox.merge_until(self.woke_until);
