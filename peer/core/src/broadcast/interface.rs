@@ -199,3 +199,14 @@ pub struct Counters {
     /// Large broadcasts that were given up before they were complete.
     pub lost: u64,
 }
+
+/// What has become of an author that is no longer on the member list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fate {
+    /// It has said goodbye, and will send nothing more.
+    Left,
+    /// Its connection has ended. It has crashed, or has a short outage.
+    Disconnected,
+    /// It is silent, but still connected to a tracker.
+    Frozen,
+}

@@ -95,7 +95,7 @@ use publisher::Publisher;
 use traffic::Traffic;
 
 pub use inbox::Delivery;
-pub use interface::{Arrival, Counters, Delivered, Headline, Input, Output, Refusal};
+pub use interface::{Arrival, Counters, Delivered, Fate, Headline, Input, Output, Refusal};
 pub(crate) use logs::KEPT_FOR;
 
 /// The most ids of beacons, lookups and bridged messages that are remembered.
@@ -107,10 +107,6 @@ const RELINK_TIME: Duration = Duration::from_secs(3);
 /// If we still lack links after that, we wait this much longer for them before we give a message
 /// up.
 const LATE_LINK_TIME: Duration = Duration::from_secs(7);
-
-/// If all other members have vanished, we wait this long for one to return before we give a large
-/// message up. A short outage looks like a crash.
-const RETURN_TIME: Duration = Duration::from_secs(10);
 
 /// After a pause of this peer, reading what has arrived on its links takes about this long.
 const WAKING_TIME: Duration = Duration::from_millis(250);
@@ -161,8 +157,6 @@ pub struct Broadcast {
     pub(crate) handover: Handover,
     asks: TokenBucket,
     first_link: Option<Mono>,
-    /// When we last lost our last link.
-    unlinked_at: Mono,
     /// When a neighbour last pushed a new message of a log to us.
     pushed_at: Mono,
     /// Until this time, our line is taken to be full of late answers.
@@ -214,7 +208,6 @@ impl Broadcast {
             handover: Handover::default(),
             asks: TokenBucket::full(Mono::ZERO, ASK_RATE),
             first_link: None,
-            unlinked_at: Mono::ZERO,
             pushed_at: Mono::ZERO,
             congested_until: Mono::ZERO,
             relinks_until: Mono::ZERO,
@@ -294,9 +287,7 @@ impl Broadcast {
         self.run_timers(clocks, neighbors, Some(now));
         self.spare_trackers(now, neighbors);
         self.tell_due(clocks, now);
-        let awaits_return =
-            self.outlets.is_empty() && self.expects_return && now < self.unlinked_at + RETURN_TIME;
-        if awaits_return || self.expects_links(now, neighbors) {
+        if self.expects_links(now, neighbors) {
             self.large.await_links(now);
         }
         let is_current = |message: &Signed| self.logs.is_current(message);
@@ -430,7 +421,6 @@ impl Broadcast {
         }
         if self.outlets.is_empty() {
             self.handover.on_relink(now);
-            self.unlinked_at = now;
             // The links may have ended in the middle of what had piled up during our pause.
             if self.listed > 1 {
                 self.inbox.merge_until(self.woke_until);
@@ -591,10 +581,10 @@ impl Broadcast {
 
     /// Notes that a member has vanished, so that its messages should not wait long for the
     /// pieces of an earlier one. Without an `author`, that holds for the messages of all members.
-    pub(crate) fn on_author_gone(&mut self, author: Option<PeerId>, has_crashed: bool) {
+    pub(crate) fn on_author_gone(&mut self, author: Option<PeerId>, fate: Fate) {
         let stuck = (self.logs.by_id.values()).filter(|log| log.stuck_since.is_some());
         let may_return = |other: &PeerId| match Some(*other) == author {
-            true => !has_crashed,
+            true => fate == Fate::Frozen,
             false => self.frozen.contains(other),
         };
         self.frozen = stuck
@@ -608,7 +598,7 @@ impl Broadcast {
         };
         let is_blocker =
             |message: &Signed| self.inbox.blockers().any(|other| other.id == message.id);
-        self.large.on_author_gone(has_crashed, &|message| {
+        self.large.on_author_gone(fate, &|message| {
             author.is_none_or(|author| message.origin == author)
                 && (is_blocker(message) || is_kept_for_others(message) || !message.is_ordered())
         });

@@ -25,10 +25,10 @@ pub(super) const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(30);
 const CONFIRMATION_TIME: Duration = Duration::from_millis(250);
 
 /// The bounds of the budget, in bytes per second. The upper one spares the author's CPU time.
-const BUDGET_BOUNDS: (f32, f32) = (96e3, 1e6);
+const BUDGET_BOUNDS: (f32, f32) = (128e3, 1e6);
 
 /// The copies of a burst may use up the budget of this much time.
-const MAX_BURST: Duration = Duration::from_millis(500);
+const MAX_BURST: Duration = Duration::from_millis(375);
 
 /// How long an author stays on the shared paths once it is above its budget, and after a late
 /// confirmation.

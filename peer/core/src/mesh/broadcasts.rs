@@ -11,7 +11,7 @@ use easypeers_proto::crypto::record::Run;
 use easypeers_proto::{MessageId, PeerId};
 
 use super::Mesh;
-use crate::broadcast::{Arrival, Delivered, Input};
+use crate::broadcast::{Arrival, Delivered, Fate, Input};
 use crate::message::Signed;
 use crate::time::{Mono, Now};
 
@@ -162,8 +162,8 @@ impl Mesh {
     }
 
     /// Notes that a member has left the room, so that it will send no more pieces.
-    pub(crate) fn on_author_gone(&mut self, author: Option<PeerId>, has_crashed: bool) {
-        self.broadcast.on_author_gone(author, has_crashed);
+    pub(crate) fn on_author_gone(&mut self, author: Option<PeerId>, fate: Fate) {
+        self.broadcast.on_author_gone(author, fate);
         self.due = self.deadline();
     }
 

@@ -15,6 +15,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::{Record, Run};
 
 use super::{Origin, Output, Peer};
+use crate::broadcast::Fate;
 use crate::map::Map;
 use crate::reasons::LeaveReason;
 use crate::time::Mono;
@@ -64,18 +65,18 @@ impl Peer {
     pub(super) fn unlist(&mut self, member: PeerId) {
         let mut goodbye = self.members.goodbye_of(member);
         if goodbye.take_if(|run| run.is_cut_short).is_some() {
-            self.mesh.on_author_gone(Some(member), true);
+            self.mesh.on_author_gone(Some(member), Fate::Left);
         }
         // Without a tracker, it may be this peer that is cut off.
         if self.room.election.count.others.is_some() && self.members.is_lost(member) {
-            // A member that has lost its pass can no more finish an upload than a crashed one.
-            let has_crashed = matches!(
-                self.members.why_gone(member),
-                LeaveReason::Crashed | LeaveReason::PassVoid
-            );
+            // A member that has lost its pass is disconnected, and may return with a new one.
+            let fate = match self.members.why_gone(member) {
+                LeaveReason::Crashed | LeaveReason::PassVoid => Fate::Disconnected,
+                _ => Fate::Frozen,
+            };
             // The last other member takes along what it held of earlier authors.
             let author = (self.members.digest().count > 1).then_some(member);
-            self.mesh.on_author_gone(author, has_crashed);
+            self.mesh.on_author_gone(author, fate);
         }
         let run = self.presence.runs.get(&member).and_then(|&epoch| {
             // A goodbye that was said during our absence does not reach us.

@@ -16,7 +16,7 @@ use easypeers_proto::{MessageId, PeerId};
 use super::LargeMessages;
 use super::message::{LargeMessage, PIECE_TIMEOUT, Piece};
 use super::reader::Reader;
-use crate::broadcast::{Output, send};
+use crate::broadcast::{Fate, Output, send};
 use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::{Link, Neighbors};
 use crate::time::Mono;
@@ -41,9 +41,10 @@ const OVERTAKEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an orphan may stall before we search for it.
 const ORPHAN_SEARCH_DELAY: Duration = Duration::from_secs(2);
 
-/// How long that search lasts on top of four round trips, and how long if the author may only be
-/// frozen.
+/// How long that search lasts on top of four round trips: if the author cannot supply the message,
+/// if it may return from a short outage, and if it may only be frozen.
 const ORPHAN_PATIENCE: Duration = Duration::from_secs(2);
+const OUTAGE_PATIENCE: Duration = Duration::from_secs(12);
 const FROZEN_AUTHOR_PATIENCE: Duration = Duration::from_secs(60);
 
 impl LargeMessage {
@@ -152,21 +153,26 @@ impl LargeMessages {
     /// Makes orphans of the selected messages, whose author has vanished.
     pub(in crate::broadcast) fn on_author_gone(
         &mut self,
-        has_crashed: bool,
+        fate: Fate,
         is_meant: &dyn Fn(&Signed) -> bool,
     ) {
         for held in (self.held.incomplete.values_mut()).filter(|held| is_meant(&held.message)) {
-            held.orphan_patience = Some(match has_crashed {
-                true => ORPHAN_PATIENCE,
-                false => FROZEN_AUTHOR_PATIENCE,
-            });
+            let patience = match fate {
+                Fate::Left => ORPHAN_PATIENCE,
+                Fate::Disconnected => OUTAGE_PATIENCE,
+                Fate::Frozen => FROZEN_AUTHOR_PATIENCE,
+            };
+            held.orphan_patience = Some(
+                held.orphan_patience
+                    .map_or(patience, |old| old.min(patience)),
+            );
         }
     }
 
-    /// Treats all vanished authors as crashed.
+    /// Notes that no vanished author is merely frozen.
     pub(in crate::broadcast) fn expect_no_author_back(&mut self) {
         for held in self.held.incomplete.values_mut() {
-            held.orphan_patience = held.orphan_patience.and(Some(ORPHAN_PATIENCE));
+            held.orphan_patience = held.orphan_patience.map(|old| old.min(OUTAGE_PATIENCE));
         }
     }
 

@@ -419,3 +419,31 @@ fn a_line_of_a_restarted_author_follows_the_leave_that_has_waited_for_its_photo(
         }
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_photo_and_its_caption_arrive_after_a_short_outage_of_their_author() {
+    for (others, outage_s) in [(1, 5), (3, 5), (3, 10)] {
+        on_both_transports(None, async |room| {
+            let mut readers = Vec::new();
+            for number in 0..=others {
+                readers.push(room.join(number).await);
+            }
+            sleep(seconds(10)).await;
+            let anna = readers.remove(0);
+            anna.host.limit_uplink(1_600_000.0);
+            let lines = ["x".repeat(600_000), "caption".to_owned()];
+            for line in &lines {
+                anna.say(line).await;
+            }
+            sleep(ms(1200)).await;
+            anna.go_away();
+            sleep(seconds(outage_s)).await;
+            anna.come_back();
+            sleep(seconds(20)).await;
+            for reader in &readers {
+                assert!(reader.read("chat") == lines && !reader.has_lagged());
+            }
+        });
+    }
+}
