@@ -598,10 +598,17 @@ impl Broadcast {
         };
         let is_blocker =
             |message: &Signed| self.inbox.blockers().any(|other| other.id == message.id);
+        let is_meant = |message: &Signed| author.is_none_or(|author| message.origin == author);
         self.large.on_author_gone(fate, &|message| {
-            author.is_none_or(|author| message.origin == author)
+            is_meant(message)
                 && (is_blocker(message) || is_kept_for_others(message) || !message.is_ordered())
         });
+        // A member that returns must soon learn that we cannot complete what we keep for it.
+        if fate == Fate::Disconnected {
+            (self.large).on_author_gone(Fate::Left, &|message| {
+                is_meant(message) && is_kept_for_others(message)
+            });
+        }
     }
 
     pub(crate) fn expect_no_author_back(&mut self) {

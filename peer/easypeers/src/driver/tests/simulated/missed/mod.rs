@@ -479,14 +479,14 @@ fn a_newcomer_keeps_a_photo_for_an_absent_member_when_its_author_closes() {
 
 #[test]
 #[ignore = "slow"]
-fn lines_behind_the_unfinished_photo_of_a_killed_author_follow_within_seconds() {
+fn lines_behind_the_unfinished_photo_of_a_killed_author_follow_once_it_cannot_be_a_short_outage() {
     on_both_transports(None, async |room| {
         let [anna, ben, chloe] = room.fill().await;
         anna.say(&photo(12)).await;
         anna.say("after").await;
         sleep(ms(100)).await;
         anna.go_away();
-        sleep(seconds(5)).await;
+        sleep(seconds(16)).await;
         for person in [ben, chloe] {
             assert!(person.read("chat") == ["after"] && person.has_lagged());
         }
