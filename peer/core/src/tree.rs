@@ -8,7 +8,7 @@
 //!
 //! Each tree has a *generation*. If neighbours are in different trees, the higher generation wins,
 //! and within a generation the root with the lowest address. A member that loses the root, or finds
-//! no path to it for a second, starts the next generation with itself as the root. A generation is
+//! no path to it for a while, starts the next generation with itself as the root. A generation is
 //! accepted only if it is no higher than the wall clock, in milliseconds since 1970. So there is
 //! always a next generation, whichever one a malicious member claims.
 //!
@@ -29,14 +29,16 @@ use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::{Mono, Now};
 
-/// How long we wait without a path to the root before we give the root up. It leaves time for our
-/// children to find other parents.
-const ROOT_LOSS_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long we wait without a path to the root before we give the root up: this many round trips,
+/// within these bounds. It leaves time for our children to find other parents.
+const ROOT_LOSS_ROUND_TRIPS: u32 = 4;
+const ROOT_LOSS_TIMEOUT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
 
 /// How long messages may still get lost near a member that has lost its path to the root.
 const SETTLING_TIME: Duration = Duration::from_millis(700);
 
-/// If our path has grown by more than this many hops, it most likely leads to a root that is gone.
+/// If our path has grown by more than this many hops, and its cost has doubled, it most likely
+/// leads to a root that is gone. Many fast links in place of a slow one are no sign of that.
 const MAX_DETOUR_HOPS: usize = 6;
 
 /// [`MAX_DETOUR_HOPS`] as a cost, for paths that are too long to list all their members.
@@ -56,6 +58,12 @@ const NEW_LINK_WARM_UP: Duration = Duration::from_secs(1);
 /// The rate of our TREE frames. They use at most a twelfth of a link's rate limit, however often an
 /// attacker changes the tree.
 const PATH_UPDATE_RATE: Rate = Rate::new(10.0, 20.0);
+
+/// A cheaper path is announced at most once in this many times the delay that overload causes, like
+/// a route in BGP (RFC 4271, section 9.2.1.1). Each member would otherwise pass on every step
+/// towards the best path, and keep the room overloaded.
+const DELAYS_PER_IMPROVEMENT: u32 = 4;
+const MAX_IMPROVEMENT_WAIT: Duration = Duration::from_secs(4);
 
 /// The generation and the root of a place. The greatest one wins.
 type Precedence = (u64, Reverse<Prefix>);
@@ -122,8 +130,10 @@ pub(crate) struct Tree {
     gives_up: Option<Mono>,
     /// The root that we have given up last, until [`Self::take_lost_root`] is called.
     lost_root: Option<Prefix>,
-    /// Our place has changed, and the neighbours have not been told yet.
-    is_news: bool,
+    /// Our place has changed, and the neighbours are to be told from this time on.
+    news_due: Option<Mono>,
+    /// When they may next be told of a cheaper path.
+    quiet_until: Mono,
     /// Until this time, our recent loss of a path may still make messages get lost.
     settles: Mono,
     updates: TokenBucket,
@@ -138,7 +148,8 @@ impl Tree {
             last: None,
             gives_up: None,
             lost_root: None,
-            is_news: false,
+            news_due: None,
+            quiet_until: Mono::ZERO,
             settles: Mono::ZERO,
             updates: TokenBucket::full(Mono::ZERO, PATH_UPDATE_RATE),
         }
@@ -199,7 +210,7 @@ impl Tree {
             // Start in the lowest generation, so that a newcomer does not take the role of the root
             // from the members that are already there.
             self.take_root(neighbors, 0);
-            self.is_news = false;
+            self.news_due = None;
         }
         let offer = Offer {
             place: Place::default(),
@@ -311,6 +322,7 @@ impl Tree {
                 // out. The length then stops growing, and only the cost can reveal a detour.
                 let is_cut = path.len() > Place::MAX_PATH;
                 if path.len() > cheapest.1.saturating_add(MAX_DETOUR_HOPS)
+                    && offer.cost() / 2 > cheapest.0
                     || is_cut && offer.cost() > cheapest.0.saturating_add(MAX_DETOUR_COST)
                 {
                     return self.replace_root(neighbors, current);
@@ -335,7 +347,9 @@ impl Tree {
                 self.replace_root(neighbors, current);
             }
             None => {
-                let end = self.gives_up.unwrap_or(now + ROOT_LOSS_TIMEOUT);
+                let wait = neighbors.median_round_trip() * ROOT_LOSS_ROUND_TRIPS;
+                let wait = wait.clamp(ROOT_LOSS_TIMEOUT.0, ROOT_LOSS_TIMEOUT.1);
+                let end = self.gives_up.unwrap_or(now + wait);
                 self.settle(None, Place::new(current.0, 0, Vec::new()));
                 self.gives_up = Some(end);
             }
@@ -368,14 +382,23 @@ impl Tree {
 
     /// Sets our parent and our place, and notes whether the neighbours must be told.
     fn settle(&mut self, parent: Option<LinkId>, place: Place) {
-        self.is_news |= place != self.ours;
+        if place != self.ours {
+            let is_cheaper =
+                precedence(&place) == precedence(&self.ours) && place.cost < self.ours.cost;
+            let due = if is_cheaper {
+                self.quiet_until
+            } else {
+                Mono::ZERO
+            };
+            self.news_due = Some(self.news_due.map_or(due, |other| other.min(due)));
+        }
         self.parent = parent;
         self.ours = place;
         self.gives_up = None;
     }
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        let update = self.is_news.then(|| self.updates.next(PATH_UPDATE_RATE));
+        let update = (self.news_due).map(|due| due.max(self.updates.next(PATH_UPDATE_RATE)));
         let offers = self.theirs.values();
         let waits =
             offers.flat_map(|offer| offer.is_new_until.into_iter().chain(offer.is_early_until));
@@ -398,8 +421,11 @@ impl Tree {
         if is_due {
             self.choose(now, neighbors, None);
         }
-        (self.is_news && self.updates.take(now, PATH_UPDATE_RATE)).then(|| {
-            self.is_news = false;
+        let has_news = self.news_due.is_some_and(|due| due <= now);
+        (has_news && self.updates.take(now, PATH_UPDATE_RATE)).then(|| {
+            self.news_due = None;
+            let delay = (neighbors.median_round_trip() / 2).min(neighbors.lateness(now));
+            self.quiet_until = now + (delay * DELAYS_PER_IMPROVEMENT).min(MAX_IMPROVEMENT_WAIT);
             (self.theirs.keys().copied().collect(), self.ours.clone())
         })
     }

@@ -8,6 +8,7 @@ use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::wire::frame::Prefix;
 
 use super::{LinkId, Mesh, Neighbor};
+use crate::broadcast;
 use crate::stretch::Lateness;
 use crate::time::{Mono, Now};
 
@@ -23,6 +24,13 @@ pub struct Near {
 }
 
 impl Mesh {
+    /// Notes that the neighbour closes this link but stays in the room, so that paths through it
+    /// remain valid. In a sparse mesh, that may still split the room.
+    pub(crate) fn note_exchange(&mut self, now: Now, link: LinkId) {
+        let is_replaced = !self.neighbors.is_sparse();
+        self.broadcast_input(now, broadcast::Input::LinkLeaving { link, is_replaced });
+    }
+
     /// How late this peer's timers have run recently.
     pub(crate) const fn lateness(&self) -> &Lateness {
         &self.neighbors.late

@@ -320,6 +320,9 @@ impl Peer {
     /// crashed.
     pub fn on_goodbye(&mut self, link: LinkId) {
         self.members.on_goodbye(link);
+        if (self.mesh.up_peer(link)).is_some_and(|peer| self.members.get(peer).is_some()) {
+            self.mesh.note_exchange(self.now, link);
+        }
     }
 
     /// Marks the next admitted link as one that the driver can replace. Of two links to one peer,

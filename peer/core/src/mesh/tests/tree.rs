@@ -136,6 +136,51 @@ fn whichever_member_is_lost_the_others_have_one_tree_again() {
     }
 }
 
+/// The member that has no parent.
+fn root(world: &World) -> usize {
+    let is_root = |at: &usize| world.nodes[*at].mesh().broadcast.tree.parent().is_none();
+    (0..world.nodes.len()).find(is_root).unwrap()
+}
+
+#[test]
+fn a_root_that_gives_up_a_link_stays_the_root() {
+    let mut world = World::room(6, 62);
+    for _ in 0..16 {
+        world.add_member(None, false, 0);
+    }
+    world.connect_randomly(6);
+    world.drops_walks = true;
+    world.run(Duration::from_secs(15));
+    let old = root(&world);
+    let link = world.nodes[old].links()[0];
+    for at in world.ends[&link] {
+        world.nodes[at].peer.on_goodbye(link);
+    }
+    world.cut(link);
+    world.run(Duration::from_secs(3));
+    assert_eq!((root(&world), tree(&world).len()), (old, 15));
+}
+
+#[test]
+fn many_fast_links_in_place_of_a_slow_one_are_no_sign_of_a_lost_root() {
+    let mut world = World::new(10, 3, 71);
+    world.drops_walks = true;
+    // The member with the lowest address becomes the root.
+    let mut line: Vec<usize> = (0..10).collect();
+    line.sort_unstable_by_key(|at| world.nodes[*at].me);
+    world.link_with_latency(line[0], line[1], 99);
+    for pair in line[1..].windows(2) {
+        world.link_with_latency(pair[0], pair[1], 10);
+    }
+    let shortcut = world.link_with_latency(line[1], line[9], 99);
+    world.run(Duration::from_secs(5));
+    assert_eq!(root(&world), line[0]);
+    assert!(tree(&world).contains(&shortcut));
+    world.cut(shortcut);
+    world.run(Duration::from_secs(3));
+    assert_eq!((root(&world), tree(&world).len()), (line[0], 9));
+}
+
 /// Node 0 of 64 names this place to its neighbours, and stays in the tree that it was in.
 fn lied_to(generation: u64, cost: u32, members: u8) -> World {
     let mut world = World::new(64, 6, 81);
