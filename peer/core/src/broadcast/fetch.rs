@@ -57,9 +57,6 @@ const MAX_QUEUE_WAIT: Duration = Duration::from_secs(10);
 /// How much later we ask a neighbour that has failed.
 const SHUNNED_DELAY: Duration = Duration::from_secs(1);
 
-/// After a message was lost nearby, positions are sent and followed without delay for this long.
-const REPAIR_TIME: Duration = Duration::from_secs(2);
-
 pub(super) fn round_trip(neighbors: &Neighbors, link: LinkId) -> Duration {
     // A single neighbour could answer probes late on purpose.
     let longest = neighbors.median_round_trip().max(Duration::from_secs(1));
@@ -103,8 +100,9 @@ impl Broadcast {
 
     /// Notes that messages are being lost nearby, so that the next ones are repaired faster.
     pub(super) fn expect_losses(&mut self, now: Mono) {
+        let until = now + self.traffic.repair_time(now);
         if !self.traffic.is_overloaded(now)
-            && std::mem::replace(&mut self.repairs_until, now + REPAIR_TIME) <= now
+            && std::mem::replace(&mut self.repairs_until, until) <= now
         {
             self.hurry_positions(now);
         }

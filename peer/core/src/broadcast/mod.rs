@@ -41,6 +41,7 @@
 //!   up. `queues` tells them from delayed ones.
 //! - `publisher`, `outgoing` and `handover` send our own messages and see them confirmed.
 //! - `large` transfers pieces.
+//! - `links` handles links that come and go, and `progress` does so for authors.
 
 mod answers;
 mod authors;
@@ -51,12 +52,14 @@ mod inbox;
 mod incoming;
 mod interface;
 mod large;
+mod links;
 mod log;
 mod logs;
 mod losses;
 mod outgoing;
 mod paths;
 mod positions;
+mod progress;
 pub(crate) mod publisher;
 mod queues;
 mod strangers;
@@ -87,7 +90,6 @@ use authors::{AUTHOR_TTL, Authors};
 use handover::Handover;
 use inbox::Inbox;
 use large::LargeMessages;
-use log::Log;
 use logs::Logs;
 use outgoing::{ASK_RATE, GOODBYE_TOKEN, witness};
 use positions::Outlet;
@@ -100,16 +102,6 @@ pub(crate) use logs::KEPT_FOR;
 
 /// The most ids of beacons, lookups and bridged messages that are remembered.
 const MAX_SEEN_IDS: u32 = 65_536;
-
-/// After we get a link while we have no other, our further links take about this long.
-const RELINK_TIME: Duration = Duration::from_secs(3);
-
-/// If we still lack links after that, we wait this much longer for them before we give a message
-/// up.
-const LATE_LINK_TIME: Duration = Duration::from_secs(7);
-
-/// After a pause of this peer, reading what has arrived on its links takes about this long.
-const WAKING_TIME: Duration = Duration::from_millis(250);
 
 /// Builds the output that sends a control frame along one link.
 fn send(link: LinkId, frame: impl Into<Frame>) -> Output {
@@ -294,26 +286,6 @@ impl Broadcast {
         (self.large).on_timeout(now, neighbors, &is_current, self.is_alone, &mut self.out);
     }
 
-    /// Whether we have just returned, and may yet link to a member that has what our first
-    /// neighbours lack.
-    fn expects_links(&self, now: Mono, neighbors: &Neighbors) -> bool {
-        let most = neighbors.max_peers().min(self.listed);
-        now < self.relinks_until + LATE_LINK_TIME
-            && (1..most.saturating_sub(1)).contains(&self.outlets.len())
-    }
-
-    /// Starts every wait for a message again, because nothing could arrive while we were paused.
-    fn on_wake(&mut self, now: Mono, neighbors: &Neighbors) {
-        // A link that has filled its window brings the neighbour's positions a round trip later.
-        let until = now + WAKING_TIME + neighbors.median_round_trip();
-        self.inbox.merge(now, until, None);
-        self.woke_until = now + RELINK_TIME;
-        self.large.on_wake(now);
-        for log in self.logs.by_id.values_mut() {
-            log.stuck_since = log.stuck_since.and(Some(now));
-        }
-    }
-
     /// Skips the large messages that were lost, and brings the logs and the inbox within their
     /// limits. With `is_leaving`, the application gets everything that can still be delivered.
     fn tidy(&mut self, clocks: Now, is_leaving: bool) {
@@ -374,86 +346,6 @@ impl Broadcast {
         };
         if served.ours || (served.forwarded > 0 && is_handed_over()) {
             self.handover.note_piece(now);
-        }
-    }
-
-    /// Tells the neighbours if our place in the tree has changed. Messages on the old paths may get
-    /// lost then, as they may if a neighbour `has_lost` its path.
-    fn advance_tree(&mut self, now: Mono, neighbors: &Neighbors, has_lost: bool) {
-        let news = self.tree.advance(now, neighbors);
-        let news = news.filter(|(links, _)| !links.is_empty());
-        self.out.extend(news.map(|(links, place)| Output::Send {
-            links,
-            frame: place.into(),
-            class: Class::Control,
-        }));
-        if has_lost || self.tree.is_unsettled(now) {
-            self.expect_losses(now);
-        }
-    }
-
-    fn add_link(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId) {
-        let now = clocks.mono;
-        let Some(place) = self.tree.add_link(now, neighbors, link) else {
-            return;
-        };
-        self.out.push(send(link, place));
-        if self.outlets.is_empty() {
-            self.first_link.get_or_insert(now);
-            self.relinks_until = now + RELINK_TIME;
-            self.inbox.merge_until(now + WAKING_TIME);
-            self.handover.on_relink(now);
-        }
-        if let Some(peer) = neighbors.up_peer(link) {
-            self.large.on_link(now, link, peer, &mut self.out);
-        }
-        self.add_outlet(clocks, neighbors, link);
-        self.review_all(clocks, neighbors);
-    }
-
-    fn forget_link(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId) {
-        let now = clocks.mono;
-        self.authors.forget_link(link);
-        self.large.forget_link(now, link);
-        self.unanswered.retain(|other| *other != link);
-        if self.outlets.remove(&link).is_none() {
-            return;
-        }
-        if self.outlets.is_empty() {
-            self.handover.on_relink(now);
-            // The links may have ended in the middle of what had piled up during our pause.
-            if self.listed > 1 {
-                self.inbox.merge_until(self.woke_until);
-            }
-        }
-        self.remember_promises(now, link);
-        self.logs.by_id.retain(|id, log| {
-            if (log.remotes.remove(&link)).is_some_and(|remote| remote.pushed > 0) {
-                log.queued_until = Mono::ZERO;
-            }
-            if log.fetch.take_if(|fetch| fetch.link == link).is_some() {
-                self.inbox.set_awaited(*id, None);
-            }
-            if log.named_by == Some(link) {
-                log.named_by = log.remotes.keys().next().copied();
-                return log.named_by.is_some() || log.excused > 0;
-            }
-            true
-        });
-        self.count_hearsay();
-        self.leave_paths(now, link);
-        self.review_all(clocks, neighbors);
-    }
-
-    /// Reviews the logs that lack a message, after our links have changed.
-    fn review_all(&mut self, clocks: Now, neighbors: &Neighbors) {
-        let lacking = self
-            .logs
-            .by_id
-            .iter()
-            .filter(|(_, log)| log.stuck_since.is_some());
-        for id in lacking.map(|(id, _)| *id).collect::<Vec<_>>() {
-            self.review(clocks, neighbors, id);
         }
     }
 
@@ -539,107 +431,6 @@ impl Broadcast {
         }
     }
 
-    /// Since when we have followed all logs without an outage, in milliseconds since 1970.
-    fn complete_since_ms(&self, now: Now) -> u64 {
-        self.logs.start(now).promised_ms.max(self.outage_ms)
-    }
-
-    /// Whether a neighbour has followed all logs since this time, so that its positions show every
-    /// message that we have missed.
-    pub(crate) fn is_witnessed_since(&self, time_ms: u64) -> bool {
-        let mut times = self
-            .outlets
-            .values()
-            .filter_map(|outlet| outlet.complete_since_ms);
-        times.any(|since_ms| since_ms <= time_ms)
-    }
-
-    /// Records how far the application has got in each ordered log.
-    pub(crate) fn delivered(&self, now: Now) -> Delivered {
-        let known = (self.logs.by_id.iter()).filter(|(id, log)| log.have > 0 && !id.is_latest());
-        Delivered {
-            logs: known.map(|(id, log)| (*id, log.have)).collect(),
-            since_ms: self.logs.start(now).promised_ms,
-            continues: false,
-        }
-    }
-
-    /// Takes over the record of an earlier stay in the room, so that the application does not get
-    /// those messages again.
-    pub(crate) fn resume(&mut self, now: Now, delivered: &Delivered) {
-        if delivered.continues {
-            self.logs.head_start =
-                Duration::from_millis(now.wall_ms.saturating_sub(delivered.since_ms));
-        }
-        for &(id, have) in &delivered.logs {
-            if let Some(log) = self.logs.get_or_add(id) {
-                (log.have, log.dropped) = (have, have);
-                log.wanted_from = delivered.continues.then_some(have);
-            }
-        }
-    }
-
-    /// Notes that a member has vanished, so that its messages should not wait long for the
-    /// pieces of an earlier one. Without an `author`, that holds for the messages of all members.
-    pub(crate) fn on_author_gone(&mut self, author: Option<PeerId>, fate: Fate) {
-        let stuck = (self.logs.by_id.values()).filter(|log| log.stuck_since.is_some());
-        let may_return = |other: &PeerId| match Some(*other) == author {
-            true => fate == Fate::Frozen,
-            false => self.frozen.contains(other),
-        };
-        self.frozen = stuck
-            .filter_map(|log| log.author.filter(may_return))
-            .collect();
-        let is_kept_for_others = |message: &Signed| {
-            (message
-                .log
-                .and_then(|id| self.logs.get(id)?.unwanted(message.sequence)))
-            .is_some()
-        };
-        let is_blocker =
-            |message: &Signed| self.inbox.blockers().any(|other| other.id == message.id);
-        let is_meant = |message: &Signed| author.is_none_or(|author| message.origin == author);
-        self.large.on_author_gone(fate, &|message| {
-            is_meant(message)
-                && (is_blocker(message) || is_kept_for_others(message) || !message.is_ordered())
-        });
-        // A member that returns must soon learn that we cannot complete what we keep for it.
-        if fate == Fate::Disconnected {
-            (self.large).on_author_gone(Fate::Left, &|message| {
-                is_meant(message) && is_kept_for_others(message)
-            });
-        }
-    }
-
-    pub(crate) fn expect_no_author_back(&mut self) {
-        self.frozen.clear();
-        self.large.expect_no_author_back();
-    }
-
-    pub(crate) fn on_author_back(&mut self, author: PeerId) {
-        self.large.on_author_back(author);
-    }
-
-    /// Whether the application still waits for a message of this log, which ends with this number.
-    pub(crate) fn has_more_of(&self, id: LogId, end: u64) -> bool {
-        let log = self.logs.get(id);
-        let is_current = |manifest: &Signed| {
-            manifest.log == Some(id)
-                && log.is_some_and(|log| log.keeps(manifest.sequence) && !log.is_replaced(manifest))
-        };
-        let is_held =
-            self.inbox.holds(id) || (id.is_latest() && self.large.downloads().any(is_current));
-        log.map_or(0, |log| log.have.max(log.excused)) < end
-            || self.is_catching_up(id)
-            || (is_held && !self.large.has_searched_in_vain(id))
-    }
-
-    /// Whether we are fetching or merging messages that we have missed of this ordered log.
-    pub(crate) fn is_catching_up(&self, id: LogId) -> bool {
-        !id.is_latest()
-            && (self.logs.get(id).is_some_and(Log::is_catching_up) || self.inbox.is_merging(id))
-    }
-
     pub(crate) const fn set_lists_everybody(&mut self, lists_everybody: bool) {
         self.logs.lists_everybody = lists_everybody;
     }
@@ -696,6 +487,10 @@ impl Broadcast {
             self.traffic.rate as u32
         };
         self.traffic.is_overloaded(now).then_some(rate)
+    }
+
+    pub(crate) fn note_crash(&mut self, now: Mono) {
+        self.traffic.note_crash(now);
     }
 
     pub(crate) const fn set_room_size(&mut self, size: u32) {

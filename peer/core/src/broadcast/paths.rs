@@ -1,7 +1,8 @@
 //! Chooses the links along which the messages of a log are pushed.
 //!
 //! The messages of an occasional author take the *shared paths*: all links for one hop or two, and
-//! then those of the room's spanning tree. A quiet room uses all links throughout.
+//! then those of the room's spanning tree. A quiet room uses all links throughout, and so does
+//! a moderately busy one while members crash.
 //!
 //! An author that keeps sending gets its own shortest paths, as in PIM-SM (RFC 7761). For its log,
 //! each member then names one neighbour as its *source*, and tells the others to stop. Positions
@@ -75,7 +76,8 @@ impl Broadcast {
         let ignores_load = from.is_none() || message.log.is_none();
         let is_second_hop = self.traffic.floods_second_hop(now)
             && from.is_some_and(|link| neighbors.is_run_of(link, message.origin, message.epoch));
-        let may_flood = (is_second_hop || self.traffic.may_flood(now))
+        let is_broken = self.traffic.floods_around_crashes(now, message.bytes.len());
+        let may_flood = (is_second_hop || is_broken || self.traffic.may_flood(now))
             && neighbors.count() <= MAX_FLOODED_LINKS
             && neighbors.has_direct_link();
         let links = neighbors.mesh_links().filter(|(id, link)| {
@@ -88,10 +90,11 @@ impl Broadcast {
                 .get(id)
                 .is_some_and(|outlet| now < outlet.new_until)
                 && remote.is_some_and(|remote| remote.have.saturating_add(1) < message.sequence);
+            let floods = floods && !message.is_large();
             let is_wanted = match remote.map_or(Wish::Open, |remote| remote.wish) {
                 Wish::Open if is_returning && from.is_some() && message.is_large() => must_flood,
-                Wish::Open => self.tree.has(*id) || must_flood || (floods && !message.is_large()),
-                wish => wish == Wish::Send,
+                Wish::Open => self.tree.has(*id) || must_flood || floods,
+                wish => wish == Wish::Send || (is_broken && floods && !link.is_through_tracker()),
             };
             is_wanted
                 && Some(*id) != from

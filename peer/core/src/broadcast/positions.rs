@@ -16,10 +16,11 @@ use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Position, Positions};
 
 use super::fetch::WANT_RATE;
+use super::links::RELINK_TIME;
 use super::log::{Log, Remote};
 use super::outgoing::witness;
 use super::uplink::CONFIRMATION_INTERVAL;
-use super::{Broadcast, RELINK_TIME, our_time, send};
+use super::{Broadcast, our_time, send};
 use crate::budget::HEARSAY;
 use crate::count::add;
 use crate::message::{LinkId, Signed};

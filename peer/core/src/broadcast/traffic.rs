@@ -4,7 +4,8 @@
 //! Flooding is fastest and survives any crash, but each member gets about four spare copies of
 //! every message. So a room floods only while its broadcasts per second, times its members, stay
 //! below [`FLOOD_BUDGET`]. A stall of this peer does not make a room quiet, so overload never makes
-//! a member flood.
+//! a member flood. While members crash, the room accepts a higher cost, because their crashes break
+//! the paths.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -31,6 +32,20 @@ const BUSY_RATE: f32 = FLOOD_BUDGET / *COUNTED_MEMBERS.start() as f32;
 /// How long a room does not flood, or stays busy, after its rate has fallen.
 const HOLD_TIME: Duration = Duration::from_secs(15);
 
+/// The paths count as broken once there is a recent sign of a crash for one member in this many.
+const MEMBERS_PER_CRASH: f32 = 20.0;
+
+/// How long broken paths take to heal after the last such sign.
+const HEALING_TIME: Duration = Duration::from_secs(3);
+
+/// The bytes per second that are flooded while the paths are broken, which is the most that a quiet
+/// room floods. A message counts as at least half a KiB, for the packet that each copy takes.
+const HEALING_BYTE_RATE: f32 = BUSY_RATE * 1024.0;
+const MIN_COUNTED_BYTES: usize = 512;
+
+/// After a message was lost nearby, positions are sent and followed without delay for this long.
+const REPAIR_TIME: Duration = Duration::from_secs(2);
+
 /// Below this many broadcasts a second, late timers count less as a sign of overload.
 const FULL_LOAD_RATE: f32 = 50.0;
 
@@ -49,14 +64,23 @@ pub(super) struct Traffic {
     busy_until: Mono,
     floods_from: Mono,
     saturation: Saturation,
+    /// The signs of crashes within about [`RATE_WINDOW_S`], as of `last_crash`.
+    crashes: f32,
+    last_crash: Mono,
+    broken_until: Mono,
+}
+
+/// The weight that an average gives to what happened this long ago.
+fn decay(age: Duration) -> f32 {
+    RATE_WINDOW_S / (RATE_WINDOW_S + age.as_secs_f32())
 }
 
 impl Traffic {
     /// Counts a new broadcast, ours or another member's.
     pub(super) fn note(&mut self, now: Mono, is_large: bool) {
         self.is_last_large = is_large;
-        let gap = now.saturating_sub(self.last_broadcast).as_secs_f32();
-        self.rate = self.rate * (RATE_WINDOW_S / (RATE_WINDOW_S + gap)) + 1.0 / RATE_WINDOW_S;
+        let weight = decay(now.saturating_sub(self.last_broadcast));
+        self.rate = self.rate * weight + 1.0 / RATE_WINDOW_S;
         self.last_broadcast = now;
         let members = (self.room_size).clamp(*COUNTED_MEMBERS.start(), *COUNTED_MEMBERS.end());
         if self.rate * members as f32 >= FLOOD_BUDGET {
@@ -65,6 +89,24 @@ impl Traffic {
         if self.rate >= BUSY_RATE {
             self.busy_until = now + HOLD_TIME;
         }
+    }
+
+    /// Counts a sign of a crash: a tracker's hint, a neighbour's report, or the removal that
+    /// follows.
+    pub(super) fn note_crash(&mut self, now: Mono) {
+        self.crashes = self.crashes * decay(now.saturating_sub(self.last_crash)) + 1.0;
+        self.last_crash = now;
+        if self.crashes * MEMBERS_PER_CRASH >= self.room_size as f32 {
+            self.broken_until = now + HEALING_TIME;
+        }
+    }
+
+    /// Whether crashes have probably broken the paths, and the room can afford to flood messages of
+    /// this size.
+    pub(super) fn floods_around_crashes(&self, now: Mono, bytes: usize) -> bool {
+        now < self.broken_until
+            && self.rate * (bytes.max(MIN_COUNTED_BYTES) as f32) < HEALING_BYTE_RATE
+            && !self.is_swamped(now)
     }
 
     /// Records how late a frequent timer has fired, which was due at `due`.
@@ -88,10 +130,15 @@ impl Traffic {
     /// That costs a few dozen copies in a room of any size. A message then enters the tree in as
     /// many places, and its paths are almost the shortest. In a small room, they are so anyway.
     pub(super) fn floods_second_hop(&self, now: Mono) -> bool {
-        self.is_large() && !self.is_overloaded(now)
+        self.is_large() && !self.is_swamped(now)
     }
 
-    /// Whether this peer is short of CPU time, so that more copies would only make it slower.
+    /// Whether broadcasts are the cause of an overload, so that more copies would make it worse.
+    fn is_swamped(&self, now: Mono) -> bool {
+        self.is_busy(now) && self.is_overloaded(now)
+    }
+
+    /// Whether this peer is short of CPU time in a room that does not flood.
     pub(super) fn is_overloaded(&self, now: Mono) -> bool {
         self.saturation.holds(now) && !self.may_flood(now)
     }
@@ -118,6 +165,16 @@ impl Traffic {
         }
     }
 
+    /// How long we expect more losses after one. Among hundreds of members, a message that has only
+    /// a long way to go is often taken for lost. Unless the room is busy, the hurried positions
+    /// would then cost more than the broadcasts.
+    pub(super) fn repair_time(&self, now: Mono) -> Duration {
+        match self.room_size > *COUNTED_MEMBERS.end() && !self.is_busy(now) {
+            true => REPAIR_TIME / 8,
+            false => REPAIR_TIME,
+        }
+    }
+
     fn is_large(&self) -> bool {
         self.room_size > *COUNTED_MEMBERS.start()
     }
@@ -137,6 +194,24 @@ mod tests {
             traffic.note(Duration::from_secs(1) * at / per_second, false);
         }
         traffic.may_flood(Duration::from_secs(10))
+    }
+
+    #[test]
+    fn crashes_make_a_room_flood_only_if_they_are_many_and_its_broadcasts_are_few() {
+        let floods = |room_size, per_second: u32, bytes, crashes| {
+            let mut traffic = Traffic {
+                room_size,
+                ..Traffic::default()
+            };
+            let now = Duration::from_secs(10);
+            (0..per_second * 10).for_each(|at| traffic.note(now * at / (per_second * 10), false));
+            (0..crashes).for_each(|_| traffic.note_crash(now));
+            assert!(!traffic.floods_around_crashes(now + HEALING_TIME, bytes));
+            traffic.floods_around_crashes(now, bytes)
+        };
+        assert!(floods(20, 10, 300, 1) && floods(1000, 10, 300, 50));
+        assert!(!floods(20, 20, 100, 6) && !floods(20, 10, 1000, 6));
+        assert!(!floods(1000, 10, 300, 49));
     }
 
     #[test]

@@ -161,6 +161,11 @@ impl Mesh {
             && !self.broadcast.would_relay(now, &self.neighbors, arrival)
     }
 
+    /// Notes a sign that some member has crashed, which may have broken the paths of broadcasts.
+    pub(crate) fn note_crash(&mut self, now: Mono) {
+        self.broadcast.note_crash(now);
+    }
+
     /// Notes that a member has left the room, so that it will send no more pieces.
     pub(crate) fn on_author_gone(&mut self, author: Option<PeerId>, fate: Fate) {
         self.broadcast.on_author_gone(author, fate);

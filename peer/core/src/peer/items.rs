@@ -292,6 +292,7 @@ impl Peer {
                 self.blocked.retain(|blocked| *blocked != record.address());
                 if self.members.is_lost(record.address()) {
                     self.room.election.on_vanished();
+                    self.mesh.note_crash(self.now.mono);
                     // Only a member that may still be running is worth a search.
                     match was_blocked || self.members.has_crashed(record.address()) {
                         true => self.search.on_left(record.address()),
@@ -331,7 +332,10 @@ impl Peer {
                 self.out.extend(checks.then_some(Output::CheckTrackers));
             }
             members::Output::TakenForCrashed => _ = self.tell_liveness(Event::Removed),
-            members::Output::Suspected(member) => self.excuse_if_hidden(member),
+            members::Output::Suspected(member) => {
+                self.mesh.note_crash(self.now.mono);
+                self.excuse_if_hidden(member);
+            }
             members::Output::Reported => _ = self.tell_liveness(Event::Reported),
             members::Output::Linked(link) => {
                 self.advance_time();

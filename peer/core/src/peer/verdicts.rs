@@ -40,6 +40,7 @@ impl Peer {
             Verdict::BelieveHint(member) => {
                 if self.members.note_hint(self.now.mono, member) {
                     self.watch(member);
+                    self.mesh.note_crash(self.now.mono);
                 }
             }
             Verdict::VoidHint(member) => self.members.void_hint(member),

@@ -196,6 +196,36 @@ fn writes_that_overload_delays_are_not_sent_twice() {
     assert!(fetched < 0.02);
 }
 
+/// Lets the first 42 members broadcast in turn, and returns the copies for one delivery and the
+/// number of fetched ones. All broadcasts must have arrived a second after the last.
+fn chat(world: &mut World, turns: RangeInclusive<usize>) -> (f64, u64) {
+    let (before, count) = (world.costs, turns.clone().count());
+    let heard = |world: &World| (0..42).map(|at| world.heard(at).len()).sum::<usize>();
+    let earlier = heard(world);
+    for turn in turns {
+        world.broadcast(turn % 42, b"chat");
+        world.run(SECOND / 5);
+    }
+    world.run(SECOND * 4 / 5);
+    assert_eq!(heard(world) - earlier, count * 41);
+    let copies = (world.costs.copies - before.copies) as f64 / (count * 41) as f64;
+    (copies, world.costs.fetched - before.fetched)
+}
+
+#[test]
+fn broadcasts_are_flooded_around_crashed_members_until_the_paths_have_healed() {
+    let mut world = room(60, 1);
+    chat(&mut world, 0..=83);
+    assert!(chat(&mut world, 84..=99).0 < 2.5);
+    (42..60).for_each(|at| world.sleep(at));
+    let gone: Vec<_> = (42..60).map(|at| world.nodes[at].me).collect();
+    (0..42).for_each(|at| world.act(at, |peer, now| peer.on_gone(now, &gone)));
+    let (copies, fetched) = chat(&mut world, 100..=109);
+    assert!(copies > 3.0 && fetched == 0, "{copies}, {fetched}");
+    chat(&mut world, 110..=149);
+    assert!(chat(&mut world, 150..=169).0 < 2.5);
+}
+
 /// Broadcasts one byte on a channel.
 fn send_value(world: &mut World, at: usize, value: u8, key: Option<&str>) -> Call {
     let (mut item, body) = (Item::new(ItemKind::Message, "at"), [value]);
