@@ -166,10 +166,11 @@ impl Traffic {
     }
 
     /// How long we expect more losses after one. Among hundreds of members, a message that has only
-    /// a long way to go is often taken for lost. Unless the room is busy, the hurried positions
-    /// would then cost more than the broadcasts.
+    /// a long way to go is often taken for lost. If the broadcasts are few and small, the
+    /// hurried positions would then cost more than they do.
     pub(super) fn repair_time(&self, now: Mono) -> Duration {
-        match self.room_size > *COUNTED_MEMBERS.end() && !self.is_busy(now) {
+        let is_light = !self.is_busy(now) && !self.is_last_large;
+        match self.room_size > *COUNTED_MEMBERS.end() && is_light {
             true => REPAIR_TIME / 8,
             false => REPAIR_TIME,
         }
