@@ -42,7 +42,10 @@ pub(super) struct Uplink {
     timed: Option<(u64, Mono)>,
     /// That message went straight to most neighbours, so most must confirm it. Otherwise one does.
     is_direct: bool,
-    /// The last two such messages. A neighbour that lacks both is new or gone, and does not count.
+    /// The last large message that took the shared paths to most neighbours. Until they have it,
+    /// their confirmations show a forwarder's uplink and not ours.
+    forwarded: u64,
+    /// The last two timed messages. A neighbour that lacks both is new or gone, and does not count.
     confirmed: [u64; 2],
     /// When the timed message was sent, and its bytes.
     sample: (Mono, usize),
@@ -99,9 +102,16 @@ impl Uplink {
             if links > 1 && self.spent_until > now + MAX_BURST {
                 self.shared_until = self.shared_until.max(now + BURST_TIME);
             }
+            let reaches_most = |least: u64| {
+                let direct =
+                    (readers.iter()).filter(|(have, wish)| *wish == Wish::Send && *have >= least);
+                direct.count() > (links / 2).max(1) && now >= self.shared_until
+            };
+            if !reaches_most(0) {
+                self.forwarded = message.sequence;
+            }
             if self.timed.is_none() {
-                let direct = readers.iter().filter(|(_, wish)| *wish == Wish::Send);
-                self.is_direct = direct.count() > (links / 2).max(1) && now >= self.shared_until;
+                self.is_direct = reaches_most(self.forwarded);
                 let due = now + neighbors.median_round_trip() * 5 / 4 + CONFIRMATION_TIME;
                 self.timed = Some((message.sequence, due));
                 self.sample = (now, message.bytes.len());

@@ -100,6 +100,33 @@ fn a_reader_on_a_long_line_does_not_fetch_the_values_that_small_ones_have_overta
 
 #[test]
 #[ignore = "slow"]
+fn authors_do_not_take_a_busy_forwarder_for_a_slow_uplink_of_their_own() {
+    on_both_transports(None, async |room| {
+        let people = room.fill::<6>().await;
+        sleep(seconds(20)).await;
+        let streams = people.iter().map(|person| {
+            person.host.limit_uplink(1_600_000.0);
+            person.stream("strokes", 60, 4000, ms(200))
+        });
+        let streams = join_all(streams).await;
+        sleep(seconds(1)).await;
+        for reader in &people {
+            for sent in streams
+                .iter()
+                .filter(|sent| sent.author != reader.peer.address())
+            {
+                let (last, worst) = (reader.latencies(sent).pop().unwrap(), slowest(reader, sent));
+                assert!(
+                    last < seconds(1) && worst < seconds(6),
+                    "{last:?}, {worst:?}"
+                );
+            }
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
 fn an_author_whose_uplink_has_no_room_for_six_copies_keeps_up() {
     for (bytes, pause) in [(2000, 50), (12_000, 300)] {
         on_both_transports(None, async |room| {
