@@ -339,8 +339,8 @@ fn authors_of_photos_that_close_one_after_the_other_do_not_wait_for_the_member_t
         };
         let times = join_all(people[1..].iter().zip(0..).map(send_and_close)).await;
         assert!(times.iter().all(|time| *time < seconds(12)), "{times:?}");
-        let got = (people[0].received("chat").len(), people[0].has_lagged());
-        assert_eq!(got, (11, false));
+        let time = until("the photos", || people[0].received("chat").len() == 11).await;
+        assert!(time < seconds(1) && !people[0].has_lagged(), "{time:?}");
     });
 }
 
