@@ -112,6 +112,12 @@ impl<K: Ord, V> Map<K, V> {
         (self.entries.iter_mut()).map(|(key, value)| (&*key, value))
     }
 
+    /// The entries from this key on, in order of their keys.
+    pub(crate) fn iter_from(&self, key: &K) -> impl Iterator<Item = &(K, V)> + use<'_, K, V> {
+        let (Ok(first) | Err(first)) = self.find(key);
+        self.entries.iter().skip(first)
+    }
+
     /// The keys in order.
     pub fn keys(&self) -> impl Iterator<Item = &K> {
         self.entries.iter().map(|(key, _)| key)
@@ -161,6 +167,7 @@ mod tests {
                 }
                 prop_assert_eq!(map.get(&key), model.get(&key));
                 prop_assert!(map.iter().eq(model.iter()));
+                prop_assert!(map.iter_from(&key).map(|(key, value)| (key, value)).eq(model.range(key..)));
                 prop_assert_eq!(map.len(), model.len());
             }
             map.retain(|key, _| key % 2 == 0);

@@ -57,7 +57,7 @@ const BAD_KEY: PassError =
 /// Several users can have the same peer address one after the other, if they log in with the same
 /// identity. The mark shows which of them wrote a message. It need not resist an attack, because
 /// only the owner of the identity can sign for that address.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UserMark(pub(crate) [u8; 3]);
 
 impl UserMark {

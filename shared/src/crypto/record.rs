@@ -21,7 +21,7 @@
 use std::sync::Arc;
 
 use super::key::Key;
-use super::pass::{MAX_JWT, Pass};
+use super::pass::{MAX_JWT, Pass, UserMark};
 use super::{Identity, PublicKeys, Signature};
 use crate::varint::{self, ReadError, Reader};
 use crate::{InfoHash, PeerId};
@@ -172,6 +172,12 @@ impl Record {
     #[must_use]
     pub const fn pass(&self) -> Option<&Arc<Pass>> {
         self.pass.as_ref()
+    }
+
+    /// The mark of the user whose pass this record carries.
+    #[must_use]
+    pub fn user_mark(&self) -> Option<UserMark> {
+        self.pass().map(|pass| pass.user.mark())
     }
 
     /// The bytes that the member signs. They include the room's infohash, so the record is not

@@ -3,10 +3,13 @@
 //! A member that fetches a missed broadcast needs its author's record, which says who the author's
 //! user is and whether it may write. So a neighbour that sends such a broadcast first *introduces*
 //! the author, with a record that is not put on the list.
+//!
+//! Several users may have one peer address in turn, so a record is kept for each of them.
 
 use std::sync::Arc;
 
 use easypeers_proto::PeerId;
+use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::wire::frame::{self, MAX_MEMBERS};
 
@@ -29,27 +32,42 @@ struct Entry {
     told: Vec<LinkId>,
 }
 
+/// A peer address and, in a room with passes, its user.
+pub(crate) type Author = (PeerId, Option<UserMark>);
+
+fn author_of(record: &Record) -> Author {
+    (record.address(), record.user_mark())
+}
+
 #[derive(Debug, Default)]
-pub(crate) struct Former(Map<PeerId, Entry>);
+pub(crate) struct Former(Map<Author, Entry>);
 
 impl Former {
-    pub(super) fn get(&self, address: PeerId) -> Option<&Arc<Record>> {
-        self.0.get(&address).map(|entry| &entry.record)
+    /// The entry of the last user of this address.
+    fn last(&self, address: PeerId) -> Option<&Entry> {
+        let entries = self.0.iter_from(&(address, None));
+        let entries = entries.map_while(|(author, entry)| (author.0 == address).then_some(entry));
+        entries.max_by_key(|entry| entry.record.incarnation())
+    }
+
+    pub(super) fn last_record(&self, address: PeerId) -> Option<&Arc<Record>> {
+        self.last(address).map(|entry| &entry.record)
+    }
+
+    pub(super) fn get(&self, author: Author) -> Option<&Arc<Record>> {
+        self.0.get(&author).map(|entry| &entry.record)
     }
 
     pub(crate) fn is_introduced(&self, address: PeerId) -> bool {
-        self.0
-            .get(&address)
-            .is_some_and(|entry| entry.is_introduced)
+        self.last(address).is_some_and(|entry| entry.is_introduced)
     }
 
     /// The members that have recently vanished without a goodbye. Some may have returned.
     pub(crate) fn absent(&self, now: Mono) -> impl Iterator<Item = PeerId> {
-        let absent = self
-            .0
-            .iter()
-            .filter(move |(_, entry)| entry.may_return && now < entry.until);
-        absent.map(|(address, _)| *address)
+        let addresses = self.0.keys().map(|(address, _)| *address);
+        addresses.filter(move |address| {
+            (self.last(*address)).is_some_and(|entry| entry.may_return && now < entry.until)
+        })
     }
 
     /// Keeps the record of a member that has left the list.
@@ -63,14 +81,14 @@ impl Former {
                 is_introduced: false,
                 told: Vec::new(),
             };
-            self.0.insert(record.address(), entry);
+            self.0.insert(author_of(record), entry);
         }
     }
 
     /// Keeps a verified record, unless we have it or a newer one.
     pub(crate) fn keep(&mut self, now: Mono, record: &Arc<Record>) {
         if self
-            .get(record.address())
+            .get(author_of(record))
             .is_none_or(|known| known.incarnation() < record.incarnation())
         {
             self.add(now, record, false);
@@ -80,13 +98,13 @@ impl Former {
     /// Keeps a verified record that a neighbour has introduced.
     pub(super) fn on_introduced(&mut self, now: Mono, record: &Arc<Record>) {
         self.keep(now, record);
-        if let Some(entry) = self.0.get_mut(&record.address()) {
+        if let Some(entry) = self.0.get_mut(&author_of(record)) {
             entry.is_introduced = true;
         }
     }
 
     /// The frame that introduces this author, unless the link has had it or we lack the record.
-    pub(crate) fn introduce(&mut self, link: LinkId, author: PeerId) -> Option<frame::Members> {
+    pub(crate) fn introduce(&mut self, link: LinkId, author: Author) -> Option<frame::Members> {
         let entry = self
             .0
             .get_mut(&author)

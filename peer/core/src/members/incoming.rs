@@ -43,7 +43,10 @@ impl Members {
         for record in frame.records {
             // If we superseded our former record, ours would tie with the goodbye that followed it.
             let is_wanted = match frame.are_former {
-                true => record.address() != self.own.address(),
+                true => {
+                    record.address() != self.own.address()
+                        || record.user_mark() != self.own.user_mark()
+                }
                 false => self.should_verify(now, from, &record),
             };
             if !is_wanted {
@@ -56,7 +59,7 @@ impl Members {
             ) {
                 return self.out.push_back(Output::BrokenRule(from));
             }
-            if record.address() == self.own.address() {
+            if record.address() == self.own.address() && !frame.are_former {
                 // Our identity signed this record before a restart. Our next record has to be
                 // newer.
                 self.supersede(record.incarnation());
@@ -79,8 +82,12 @@ impl Members {
                 continue;
             }
             let known = self.list.get(record.address());
-            if known.is_none() {
-                self.exodus.on_join();
+            match known {
+                None => self.exodus.on_join(),
+                Some(known) if known.record.user_mark() != record.user_mark() => {
+                    self.former.keep(now, &known.record);
+                }
+                Some(_) => {}
             }
             // Joins are not urgent, and may wait for a larger batch. The record with which a
             // newcomer takes its rank counts as a join too.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::key::Key;
-use easypeers_proto::crypto::pass::{Pass, User};
+use easypeers_proto::crypto::pass::{Pass, User, UserMark};
 use easypeers_proto::crypto::record::Record;
 
 use super::Members;
@@ -39,10 +39,28 @@ impl Members {
         }
     }
 
+    /// The user with this mark who has written a broadcast from this address.
+    #[must_use]
+    pub fn author(&self, address: PeerId, user: Option<UserMark>) -> Option<&User> {
+        Some(&self.author_record(address, user)?.pass()?.user)
+    }
+
     /// The record of a member that is listed or has recently left.
     pub(super) fn last_record(&self, address: PeerId) -> Option<&Arc<Record>> {
         let listed = self.list.get(address).map(|entry| &entry.record);
-        listed.or_else(|| self.former.get(address))
+        listed.or_else(|| self.former.last_record(address))
+    }
+
+    /// The record of the user who has written a broadcast. The peer address may have another user
+    /// by now.
+    pub(crate) fn author_record(
+        &self,
+        address: PeerId,
+        user: Option<UserMark>,
+    ) -> Option<&Arc<Record>> {
+        let last = self.last_record(address);
+        last.filter(|record| record.user_mark() == user)
+            .or_else(|| self.former.get((address, user)))
     }
 
     /// Checks the pass of a record whose signature has been verified.

@@ -11,7 +11,7 @@
 //!   anything that this peer writes afterwards.
 
 use easypeers_proto::PeerId;
-use easypeers_proto::crypto::pass::{Pass, UserMark};
+use easypeers_proto::crypto::pass::{Pass, User, UserMark};
 use easypeers_proto::wire::frame::{self, Frame};
 
 use super::{Origin, Outgoing, Output, Peer, Surroundings, Turn};
@@ -35,7 +35,29 @@ impl Peer {
     /// this message.
     pub(super) fn lacks_author_pass(&self, origin: Origin) -> bool {
         self.has_passes()
-            && (self.members.user(origin.from)).is_none_or(|user| origin.user != Some(user.mark()))
+            && (self.user_of(origin)).is_none_or(|user| origin.user != Some(user.mark()))
+    }
+
+    /// The user who wrote this message, in a room with passes. Only a broadcast can be that of an
+    /// earlier user of its peer address.
+    #[must_use]
+    pub fn user_of(&self, origin: Origin) -> Option<&User> {
+        match origin.is_direct {
+            true => self.members.user(origin.from),
+            false => self.members.author(origin.from, origin.user),
+        }
+    }
+
+    /// Whether the user who wrote this message could write then, and still can.
+    #[must_use]
+    pub fn is_by_writer(&self, origin: Origin) -> bool {
+        let record =
+            (self.members.author_record(origin.from, origin.user)).filter(|_| self.has_passes());
+        !origin.is_by_viewer
+            && record.map_or_else(
+                || self.members.can_write(origin.from),
+                |record| record.has_proof(),
+            )
     }
 
     /// Identifies the user whose pass the other end of this link has shown.

@@ -28,7 +28,7 @@ use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
 use crate::broadcast::KEPT_FOR;
 use crate::liveness::Event;
 use crate::members;
-use crate::message::{Class, LinkId};
+use crate::message::{Class, LinkId, Signed};
 use crate::reasons::{Explanation, LeaveReason};
 use crate::time::{Mono, Now, ms};
 
@@ -89,14 +89,16 @@ impl Peer {
 
     /// Sends the record of an author that the neighbour may not list, ahead of its messages. The
     /// neighbour needs it to know the author's user, and whether it may write.
-    pub(super) fn introduce_author(&mut self, links: &[LinkId], author: PeerId) {
-        if let Some(record) = self.members.get(author).cloned() {
+    pub(super) fn introduce_author(&mut self, links: &[LinkId], message: &Signed) {
+        let listed = self.members.get(message.origin).cloned();
+        if let Some(record) = listed.filter(|record| record.user_mark() == message.user) {
             // A newcomer does not list a member that is suspected.
-            if !self.members.suspects(author) {
+            if !self.members.suspects(message.origin) {
                 return;
             }
             self.members.former.keep(self.now.mono, &record);
         }
+        let author = (message.origin, message.user);
         for &link in links {
             if let Some(frame) = self.members.former.introduce(link, author) {
                 self.send(

@@ -78,7 +78,7 @@ impl Peer {
                 class,
             } => {
                 if way.is_fetched {
-                    self.introduce_author(&links, message.origin);
+                    self.introduce_author(&links, &message);
                 }
                 // A large broadcast joins its author's queue. A small one has priority, but may be
                 // held to share a packet unless the neighbour has requested it.

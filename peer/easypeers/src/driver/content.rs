@@ -6,6 +6,7 @@ use easypeers_core::message::Signed;
 use easypeers_core::peer;
 use easypeers_proto::crypto::envelope::{Content, Kind};
 
+use crate::User;
 use crate::model::{Data, Message};
 
 /// Converts data for the core, without copying it.
@@ -29,14 +30,19 @@ fn to_data(content: Content, bytes: Vec<u8>) -> Option<Data> {
 /// The message is unverified
 /// if a member has relayed it for a peer of Easypeers 1, the older JavaScript library. `user` is
 /// left empty here and in `direct`, and is filled in on delivery.
-pub(super) fn broadcast(signed: &Signed, hops: u8, bytes: Vec<u8>) -> Option<Message> {
+pub(super) fn broadcast(
+    signed: &Signed,
+    hops: u8,
+    bytes: Vec<u8>,
+    user: Option<&User>,
+) -> Option<Message> {
     Some(Message {
         id: signed.id,
         from: signed.origin,
         data: to_data(signed.content, bytes)?,
         direct: false,
         verified: signed.kind != Kind::Bridged,
-        user: None,
+        user: user.cloned(),
         hops: hops.into(),
         time_ms: signed.time_ms,
         late: false,
@@ -44,7 +50,7 @@ pub(super) fn broadcast(signed: &Signed, hops: u8, bytes: Vec<u8>) -> Option<Mes
 }
 
 /// A direct message as the application gets it.
-pub(super) fn direct(delivery: Delivery) -> Message {
+pub(super) fn direct(delivery: Delivery, user: Option<&User>) -> Message {
     Message {
         id: delivery.id,
         from: delivery.from,
@@ -54,7 +60,7 @@ pub(super) fn direct(delivery: Delivery) -> Message {
         },
         direct: true,
         verified: true,
-        user: None,
+        user: user.cloned(),
         hops: delivery.hops.into(),
         time_ms: delivery.time_ms,
         late: delivery.is_late,

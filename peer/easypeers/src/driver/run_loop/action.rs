@@ -82,7 +82,7 @@ impl Membership {
             } => self.queue(&links, &frame, class, Turn::First),
             // Drop the messages of peers that the application has blocked or does not allow.
             Action::Deliver(message) if !self.io.shared.allows(message.from) => {}
-            Action::Deliver(message) => self.deliver(message),
+            Action::Deliver(message) => self.io.report.deliver(message),
             Action::Count(count) => self.io.report.count(count),
             Action::LinkRefused(error) => self.io.report.on_refused(error),
             // The status reports a failed connection only while this peer has no neighbours. Do not

@@ -23,7 +23,7 @@ use crate::driver::action::{Action, Count};
 use crate::driver::v1_bridge::Waiting;
 use crate::driver::{ROOM_LOG, bridged, content, frames, items};
 use crate::link::framed::relayed;
-use crate::model::{Event, Member, Message};
+use crate::model::{Event, Member};
 use crate::rt;
 
 /// Logs the core's explanation of a change of host or members. `me` is this peer's address.
@@ -119,10 +119,14 @@ impl Membership {
                     self.bridge(&message);
                     message.payload().to_vec()
                 });
-                let message = content::broadcast(&message, hops, data);
+                let user = self.peer.members().author(message.origin, message.user);
+                let message = content::broadcast(&message, hops, data, user);
                 self.act(message.map_or(Action::Count(Count::Rejected), Action::Deliver));
             }
-            Output::Direct(delivery) => self.deliver(content::direct(delivery)),
+            Output::Direct(delivery) => {
+                let user = self.peer.members().user(delivery.from);
+                self.io.report.deliver(content::direct(delivery, user));
+            }
             Output::Items(origin, body) => self.deliver_items(origin, body.as_bytes()),
             Output::Request(from, item) => {
                 let members = self.peer.members();
@@ -224,11 +228,6 @@ impl Membership {
         self.io.report.count(Count::Unsent(dropped));
     }
 
-    pub(super) fn deliver(&mut self, mut message: Message) {
-        message.user = self.peer.members().user(message.from).cloned();
-        self.io.report.deliver(message);
-    }
-
     /// Decodes the *items* in one message. Channel messages go to the application, with one event
     /// for each run of the same channel, and file messages go to their transfers.
     fn deliver_items(&mut self, origin: Origin, bytes: &[u8]) {
@@ -240,8 +239,8 @@ impl Membership {
                 _ => {}
             }
         }
-        let can_write = !origin.is_by_viewer && self.peer.members().can_write(origin.from);
-        let user = self.peer.members().user(origin.from);
+        let can_write = self.peer.is_by_writer(origin);
+        let user = self.peer.user_of(origin);
         let channels = messages.chunk_by(|a, b| a.name == b.name && a.id == b.id);
         for batch in channels.filter_map(|items| items::batch(items, origin, can_write, user)) {
             self.io.report.deliver_batch(batch);

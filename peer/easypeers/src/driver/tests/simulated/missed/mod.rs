@@ -7,6 +7,7 @@ mod mixed;
 mod photos;
 mod room;
 mod slow_lines;
+mod users;
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The backend of an application with accounts.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use data_encoding::{BASE64, HEXLOWER};
@@ -22,6 +22,8 @@ pub(crate) struct Backend {
     pub(crate) is_down: AtomicBool,
     /// How long the function of [`Self::token`] takes.
     pub(crate) latency_ms: AtomicU64,
+    /// From now on, the user "successor" logs in with this peer address.
+    pub(crate) handed_on: OnceLock<PeerId>,
     /// Replaces [`PASS_LIFETIME`].
     lifetime: Option<Duration>,
 }
@@ -86,10 +88,14 @@ impl Backend {
         let simulated = crate::simulation::wall_ms().unwrap() as f64 / 1000.0;
         let lifetime = self.lifetime.unwrap_or(PASS_LIFETIME).as_secs_f64();
         let (room, id) = (InfoHash::of_topic(topic).to_string(), address.to_string());
-        let token = json!({"iat": real, "exp": real + 3000.0, "infohashes": [room], "easypeers": {"user": id, "write": true}});
+        let user = match self.handed_on.get() == Some(&address) {
+            true => "successor",
+            false => &id,
+        };
+        let token = json!({"iat": real, "exp": real + 3000.0, "infohashes": [room], "easypeers": {"user": user, "write": true}});
         let pass = json!({
             "aud": "easypeers-pass", "iat": simulated, "exp": simulated + lifetime,
-            "infohash": room, "address": id, "write": true, "user": {"id": id},
+            "infohash": room, "address": id, "write": true, "user": {"id": user},
         });
         let text = json!({
             "version": 1, "key": Key::edit_text(&[1; 32]), "issuers": [HEXLOWER.encode(public_key())],
