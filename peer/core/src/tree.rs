@@ -12,11 +12,14 @@
 //! accepted only if it is no higher than the wall clock, in milliseconds since 1970. So there is
 //! always a next generation, whichever one a malicious member claims.
 //!
+//! A member with a slow uplink adds a surcharge to the cost of its place, so that its children look
+//! for other parents, like a stub router in OSPF (RFC 6987). If it is the root, they replace it.
+//!
 //! # Invariants
 //!
 //! - A link is outside the tree only if both its ends have said that they are in the same tree.
 //!   Parts of the room that disagree therefore send each other every broadcast.
-//! - The cost of a link never rises, so load never takes a link out of the tree.
+//! - The cost of a link never rises, and a surcharge never ends, so load cannot make paths flap.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -50,6 +53,9 @@ const ROUND_TRIP_MS_PER_COST: u128 = 16;
 /// The lowest and the highest cost of a link. All fast links cost the same, which keeps a tree of
 /// nearby members shallow.
 const LINK_COST_BOUNDS: (u32, u32) = (4, 32);
+
+/// What a member with a slow uplink adds to the cost of its place.
+const SURCHARGE: u32 = 4 * LINK_COST_BOUNDS.1;
 
 /// How long a new link has the highest cost. The old path must stay in use for the messages that
 /// were already in flight.
@@ -123,6 +129,8 @@ pub(crate) struct Tree {
     ours: Place,
     theirs: Map<LinkId, Offer>,
     parent: Option<LinkId>,
+    /// [`SURCHARGE`] once our uplink has proved slow, and 0 before.
+    surcharge: u32,
     /// The tree that we are in or were in last, and the cost and the length of the cheapest path
     /// that we have had in it.
     last: Option<(Precedence, (u32, usize))>,
@@ -145,6 +153,7 @@ impl Tree {
             ours: Place::default(),
             theirs: Map::default(),
             parent: None,
+            surcharge: 0,
             last: None,
             gives_up: None,
             lost_root: None,
@@ -252,6 +261,16 @@ impl Tree {
         is_less
     }
 
+    /// Asks our children to take other parents, because our uplink is slow.
+    pub(crate) fn become_leaf(&mut self, now: Mono, neighbors: &Neighbors) {
+        if std::mem::replace(&mut self.surcharge, SURCHARGE) == 0 {
+            match self.ours.path.len() {
+                1 => self.take_root(neighbors, self.ours.generation),
+                _ => self.choose(now, neighbors, None),
+            }
+        }
+    }
+
     /// Whether we lost our path to the root within the last `SETTLING_TIME`.
     pub(crate) fn is_unsettled(&self, now: Mono) -> bool {
         now < self.settles
@@ -310,6 +329,11 @@ impl Tree {
         });
         let root = current.1.0;
         match best.filter(|(_, precedence, _)| *precedence >= current) {
+            Some((_, precedence, offer))
+                if offer.place.path.len() == 1 && offer.place.cost > self.surcharge =>
+            {
+                self.take_root(neighbors, precedence.0.saturating_add(1));
+            }
             Some((link, precedence, offer)) => {
                 let mut path = [&offer.place.path, &[me][..]].concat();
                 let way = (offer.cost(), path.len());
@@ -331,7 +355,8 @@ impl Tree {
                     path.remove(1);
                 }
                 self.last = Some((precedence, cheapest));
-                self.settle(Some(link), Place::new(precedence.0, offer.cost(), path));
+                let cost = offer.cost().saturating_add(self.surcharge);
+                self.settle(Some(link), Place::new(precedence.0, cost, path));
             }
             None if root == me => {}
             // The link was probably exchanged for another one, so the root does not count as lost.
@@ -375,7 +400,11 @@ impl Tree {
 
     /// Makes us the root of a tree of this generation.
     fn take_root(&mut self, neighbors: &Neighbors, generation: u64) {
-        let place = Place::new(generation, 0, vec![prefix_of(neighbors.me().as_bytes())]);
+        let place = Place::new(
+            generation,
+            self.surcharge,
+            vec![prefix_of(neighbors.me().as_bytes())],
+        );
         self.last = precedence(&place).map(|precedence| (precedence, (0, 1)));
         self.settle(None, place);
     }

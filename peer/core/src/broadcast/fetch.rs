@@ -14,6 +14,7 @@ use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Position, Want};
 
 use super::log::{Fetch, Log};
+use super::uplink::longest_sending;
 use super::{Broadcast, Output, send};
 use crate::message::{LinkId, Signed};
 use crate::neighbors::{Link, Neighbors};
@@ -117,16 +118,19 @@ impl Broadcast {
         link: LinkId,
     ) -> Duration {
         let hop = neighbors.median_round_trip() / 2 + HOP_DELAY;
+        // An author sends its copies one after the other, and ours may be the last.
+        let last = (log.last()).filter(|message| message.is_large() && self.is_fully_linked());
+        let copies = last.map_or_default(|message| longest_sending(message, self.outlets.len()));
         if now < self.relinks_until {
             Duration::ZERO
         } else if self.traffic.is_overloaded(now) {
             self.traffic.delay_under_overload(now)
         } else if now < self.repairs_until {
-            hop
+            copies + hop
         } else if log.path.source.is_some() {
-            hop * 2
+            copies + hop * 2
         } else {
-            hop * (self.tree.distance(link).clamp(2, MAX_AWAITED_HOPS) as u32)
+            copies + hop * (self.tree.distance(link).clamp(2, MAX_AWAITED_HOPS) as u32)
         }
     }
 

@@ -459,7 +459,15 @@ impl Broadcast {
 
     /// Whether we would push this message to any neighbour if we accepted it.
     pub(crate) fn would_relay(&self, now: Mono, neighbors: &Neighbors, arrival: &Arrival) -> bool {
-        !(self.receivers(now, neighbors, &arrival.message, Some(arrival.link), false)).is_empty()
+        !(self.receivers(
+            now,
+            neighbors,
+            &arrival.message,
+            arrival.way.cost,
+            Some(arrival.link),
+            false,
+        ))
+        .is_empty()
     }
 
     /// Whether the link that brought this message should be probed early if it then falls silent.

@@ -91,7 +91,11 @@ impl Broadcast {
                     .remotes
                     .values()
                     .map(|remote| (remote.have, remote.wish));
-                (log.uplink).cost(now, neighbors, &message, &Vec::from_iter(readers))
+                let cost = (log.uplink).cost(now, neighbors, &message, &Vec::from_iter(readers));
+                if log.uplink.is_slow {
+                    self.tree.become_leaf(now, neighbors);
+                }
+                cost
             };
             let way = Way {
                 born_ms: clocks.wall_ms,
@@ -151,7 +155,7 @@ impl Broadcast {
         from: Option<LinkId>,
         must_flood: bool,
     ) {
-        let links = self.receivers(now, neighbors, message, from, must_flood);
+        let links = self.receivers(now, neighbors, message, way.cost, from, must_flood);
         if from.is_some() {
             add(&mut self.counters.forwarded, links.len() as u64);
         }

@@ -34,9 +34,9 @@ const MAX_FLOODED_LINKS: usize = 8;
 
 /// Whether a message follows its predecessor soon enough to take the author's own paths. A manifest
 /// never does, because each neighbour that gets it from the author fetches all pieces from there.
-fn continues_stream(message: &Signed) -> bool {
+fn continues_stream(message: &Signed, cost: u32) -> bool {
     let is_soon = (message.place).is_some_and(|place| place.gap_ms <= MAX_STREAM_GAP_MS);
-    is_soon && message.sequence > 1 && message.kind != Kind::Manifest
+    is_soon && message.sequence > 1 && message.kind != Kind::Manifest && cost < SHARED_COST
 }
 
 impl Log {
@@ -48,7 +48,7 @@ impl Log {
             path.rose_at = message.sequence;
         }
         path.cost = cost;
-        path.is_stream = continues_stream(message) && cost < SHARED_COST;
+        path.is_stream = continues_stream(message, cost);
         if path.is_stream {
             path.is_untold |= path.source.is_none();
             path.source = path.source.or(pusher);
@@ -62,6 +62,11 @@ impl Log {
 }
 
 impl Broadcast {
+    /// Whether we have a link to every member. The others then most likely have that too.
+    pub(super) fn is_fully_linked(&self) -> bool {
+        self.outlets.len().saturating_add(1) >= self.traffic.room_size as usize
+    }
+
     /// The links along which to push a message that has come `from` a neighbour, or is our own.
     /// With `must_flood`, it takes all links whatever the load and its size.
     pub(super) fn receivers(
@@ -69,13 +74,21 @@ impl Broadcast {
         now: Mono,
         neighbors: &Neighbors,
         message: &Signed,
+        cost: u32,
         from: Option<LinkId>,
         must_flood: bool,
     ) -> Vec<LinkId> {
         let log = message.log.and_then(|id| self.logs.get(id));
         let ignores_load = from.is_none() || message.log.is_none();
-        let is_second_hop = self.traffic.floods_second_hop(now)
-            && from.is_some_and(|link| neighbors.is_run_of(link, message.origin, message.epoch));
+        let is_from_author =
+            from.is_some_and(|link| neighbors.is_run_of(link, message.origin, message.epoch));
+        let is_second_hop = is_from_author && self.traffic.floods_second_hop(now);
+        // Until the wishes have arrived, the tree's root would send a copy of each large message to
+        // everybody. A few authors that start together would fill its uplink.
+        let goes_straight = (from.is_none() || is_from_author)
+            && message.is_large()
+            && continues_stream(message, cost)
+            && self.is_fully_linked();
         let is_broken = self.traffic.floods_around_crashes(now, message.bytes.len());
         let may_flood = (is_second_hop || is_broken || self.traffic.may_flood(now))
             && neighbors.count() <= MAX_FLOODED_LINKS
@@ -92,6 +105,7 @@ impl Broadcast {
                 && remote.is_some_and(|remote| remote.have.saturating_add(1) < message.sequence);
             let floods = floods && !message.is_large();
             let is_wanted = match remote.map_or(Wish::Open, |remote| remote.wish) {
+                Wish::Open if goes_straight => from.is_none() || must_flood,
                 Wish::Open if is_returning && from.is_some() && message.is_large() => must_flood,
                 Wish::Open => self.tree.has(*id) || must_flood || floods,
                 wish => wish == Wish::Send || (is_broken && floods && !link.is_through_tracker()),

@@ -4,6 +4,9 @@
 //! which it sends fewer, while those copies would exceed its *budget*, and if most neighbours
 //! confirm one late. It says so with a cost of [`SHARED_COST`], which every member passes on.
 //!
+//! The shared paths take a copy for each of the author's links in the tree, so a late confirmation
+//! also makes it a leaf there.
+//!
 //! The budget starts low, and rises when a confirmation shows that a message has left quickly.
 
 use std::time::Duration;
@@ -35,6 +38,12 @@ const MAX_BURST: Duration = Duration::from_millis(375);
 const BURST_TIME: Duration = Duration::from_secs(2);
 const SLOW_UPLINK_TIME: Duration = Duration::from_secs(60);
 
+/// How long an author that stays within the lowest budget takes to send a message along its links.
+pub(super) fn longest_sending(message: &Signed, links: usize) -> Duration {
+    let copies = message.bytes.len().saturating_mul(links) as f32;
+    Duration::from_secs_f32(copies / BUDGET_BOUNDS.0).min(MAX_BURST)
+}
+
 /// What we know of how fast the large messages of one of our own logs leave.
 #[derive(Debug, Default)]
 pub(super) struct Uplink {
@@ -54,6 +63,8 @@ pub(super) struct Uplink {
     /// The copies so far use up the budget until this time.
     spent_until: Mono,
     shared_until: Mono,
+    /// A confirmation has been late.
+    pub(super) is_slow: bool,
 }
 
 impl Uplink {
@@ -89,8 +100,11 @@ impl Uplink {
             if count(number) >= needed {
                 self.timed = None;
                 self.confirmed = [self.confirmed[1], number];
-            } else if self.is_direct && due + neighbors.lateness(now) * 2 < now {
-                (self.shared_until, self.budget) = (now + SLOW_UPLINK_TIME, 0.0);
+            } else if due + neighbors.lateness(now) * 2 < now {
+                self.is_slow = true;
+                if self.is_direct {
+                    (self.shared_until, self.budget) = (now + SLOW_UPLINK_TIME, 0.0);
+                }
             }
         }
         if message.is_large() {

@@ -116,13 +116,35 @@ fn authors_do_not_take_a_busy_forwarder_for_a_slow_uplink_of_their_own() {
                 .filter(|sent| sent.author != reader.peer.address())
             {
                 let (last, worst) = (reader.latencies(sent).pop().unwrap(), slowest(reader, sent));
-                assert!(
-                    last < seconds(1) && worst < seconds(6),
-                    "{last:?}, {worst:?}"
-                );
+                assert!(last < ms(500) && worst < seconds(1), "{last:?}, {worst:?}");
             }
         }
     });
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_author_with_a_slow_uplink_keeps_up_wherever_it_is_in_the_tree() {
+    for author in 0..10 {
+        on_both_transports(None, async |room| {
+            let mut readers = Vec::from(room.fill::<10>().await);
+            sleep(seconds(20)).await;
+            let anna = readers.remove(author);
+            anna.host.limit_uplink(800_000.0);
+            let strokes = anna.stream("strokes", 120, 3000, ms(100)).await;
+            sleep(seconds(1)).await;
+            for reader in &readers {
+                let (last, worst) = (
+                    reader.latencies(&strokes).pop().unwrap(),
+                    slowest(reader, &strokes),
+                );
+                assert!(
+                    last < ms(500) && worst < seconds(4),
+                    "{author}: {last:?}, {worst:?}"
+                );
+            }
+        });
+    }
 }
 
 #[test]
