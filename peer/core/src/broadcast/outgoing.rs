@@ -247,6 +247,16 @@ impl Broadcast {
         }
     }
 
+    /// After our goodbye, when we last served a large message that a neighbour which stays can get
+    /// only from us. A neighbour that has not confirmed the goodbye may have crashed.
+    pub(crate) fn last_served_alone(&self, neighbors: &Neighbors) -> Option<Mono> {
+        let is_reliable = |peer| !self.handover.unreliable().contains(&peer);
+        self.large.last_served_alone(
+            &|link| neighbors.up_peer(link).is_some_and(is_reliable),
+            &|link| !self.unanswered.contains(&link),
+        )
+    }
+
     /// Starts tracking the recent orphans like our own messages, and sends a PING to every
     /// neighbour. Call this after our goodbye.
     pub(crate) fn ask_before_leaving(

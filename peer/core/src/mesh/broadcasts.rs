@@ -141,6 +141,11 @@ impl Mesh {
         self.due = self.deadline();
     }
 
+    /// When we last served a large broadcast that a neighbour can get only from us.
+    pub(crate) fn last_served_alone(&self) -> Option<Mono> {
+        self.broadcast.last_served_alone(&self.neighbors)
+    }
+
     /// Whether a neighbour has yet to confirm our goodbye.
     pub(crate) const fn awaits_last_answers(&self) -> bool {
         !self.broadcast.unanswered.is_empty()

@@ -21,6 +21,9 @@
 //! If Ben had answered Anna's second PING before his goodbye, Anna would have left. Ben would then
 //! have handed her message on himself.
 //!
+//! A voucher may also crash. Unless it confirms the goodbye, we therefore go on serving our large
+//! broadcasts until another neighbour has them.
+//!
 //! Every wait has a time limit. If a broadcast of ours has still reached no member that stays, the
 //! close fails and names that broadcast. If nobody stays in the room, there is nothing to wait for.
 
@@ -48,6 +51,10 @@ const MAX_ROUND_TRIP: Duration = Duration::from_secs(6);
 
 /// How long a leaving member tries to forward the broadcasts of authors that have left before it.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a leaving member waits for a request for its large broadcast. The reader may first have
+/// to give up the member that it was fetching from, which takes 4 s.
+const READER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often we ask the trackers whether any other member is still in the room. A member that has
 /// just said goodbye leaves its trackers within this time.
@@ -147,7 +154,8 @@ impl Peer {
             true => moved + FLUSH_TIMEOUT,
             false => moved + ORPHAN_TIMEOUT,
         });
-        let end = ends.max().max(self.end_of_goodbyes(began));
+        let serving = (self.mesh.last_served_alone()).map(|at| at.max(began) + READER_TIMEOUT);
+        let end = ends.chain(serving).chain(self.end_of_goodbyes(began)).max();
         self.departure.deadline = end.filter(|end| self.now.mono < *end);
         if self.departure.deadline.is_none() {
             self.departure.waiting = None;

@@ -333,6 +333,23 @@ impl LargeMessages {
         })
     }
 
+    /// When we last served one of our own messages that a reader which `stays` can get only from
+    /// us, because none that has confirmed it `is_alive` and stays too.
+    pub(super) fn last_served_alone(
+        &self,
+        stays: &dyn Fn(LinkId) -> bool,
+        is_alive: &dyn Fn(LinkId) -> bool,
+    ) -> Option<Mono> {
+        let is_needed = |held: &&LargeMessage| {
+            let readers = || held.readers.iter().filter(|(link, _)| stays(**link));
+            readers().any(|(_, reader)| !reader.is_done)
+                && !readers().any(|(link, reader)| reader.is_done && is_alive(*link))
+        };
+        let ours = self.held.complete.values().map(|held| &**held);
+        let ours = ours.filter(|held| held.way.hops == 0 && held.is_confirmed && !held.is_replaced);
+        ours.filter(is_needed).map(|held| held.last_progress).max()
+    }
+
     /// Whether no reader is fetching this message, and the neighbour on this link is none yet.
     pub(super) fn is_stranded(&self, now: Mono, id: &MessageId, link: LinkId) -> bool {
         (self.held.complete.get(id)).is_some_and(|held| {

@@ -2,6 +2,7 @@
 //! nothing that was not meant for it.
 
 mod backlog;
+mod closing;
 mod current;
 mod mixed;
 mod photos;
