@@ -42,14 +42,21 @@ impl Broadcast {
         let (previewed, quick_until) = (log.remotes.get(&link)).map_or((0, Mono::ZERO), |remote| {
             (remote.previewed, remote.quick_until)
         });
-        let (mut entries, through) = log.answer(want, clocks.mono < quick_until);
+        let entrusted = (log.remotes.get(&link)).map_or(0..0, |remote| remote.entrusted.clone());
+        let first = (log.entries.iter()).find(|entry| entrusted.contains(&entry.number()));
+        let since_ms = first.map_or(want.since_ms, |entry| entry.way.born_ms.min(want.since_ms));
+        let (mut entries, through) =
+            log.answer(&Want { since_ms, ..*want }, clocks.mono < quick_until);
         let through = if entries.is_empty() {
             log.have
         } else {
             through
         };
         let first = entries.first().map(|entry| entry.number());
-        if !want.log.is_latest() && entries.iter().any(|entry| entry.message.is_large()) {
+        if !want.log.is_latest()
+            && entrusted.end <= through.saturating_add(1)
+            && entries.iter().any(|entry| entry.message.is_large())
+        {
             entries.extend(log.preview(through.max(previewed), want.through));
         }
         let answers = Some(entries.len() as u64);

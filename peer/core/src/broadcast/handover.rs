@@ -149,6 +149,13 @@ impl Handover {
         (unreceived.map(|tracked| &tracked.message)).filter(|message| message.is_manifest())
     }
 
+    /// Our messages from before this time that no member has received, oldest first.
+    pub(super) fn unreceived_before(&self, time: Mono) -> impl Iterator<Item = &Signed> {
+        (self.unvouched())
+            .filter(move |tracked| !tracked.is_received && tracked.published < time)
+            .map(|tracked| &*tracked.message)
+    }
+
     /// Stops waiting for the messages that some member has received. Call this when nobody stays in
     /// the room to vouch.
     pub(crate) fn release_received(&mut self) {

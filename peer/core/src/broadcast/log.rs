@@ -74,6 +74,9 @@ pub(super) struct Remote {
     pub(super) pushed: u64,
     /// The latest run of consecutive messages that the neighbour has fetched from us.
     pub(super) served: Range<u64>,
+    /// Our own messages from before the neighbour's start that nobody else has. It fetches them for
+    /// the members that are away, and would skip them if it got a later message first.
+    pub(super) entrusted: Range<u64>,
     /// A WANT before this time shows that our last answer has arrived quickly.
     pub(super) quick_until: Mono,
     /// The last small message that it has had ahead of its turn.

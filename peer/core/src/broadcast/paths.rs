@@ -113,7 +113,10 @@ impl Broadcast {
             is_wanted
                 && Some(*id) != from
                 && !neighbors.is_run_of(*id, message.origin, message.epoch)
-                && remote.is_none_or(|remote| remote.have < message.sequence)
+                && remote.is_none_or(|remote| {
+                    remote.have < message.sequence
+                        && remote.entrusted.end <= remote.have.saturating_add(1)
+                })
         });
         links.map(|(id, _)| id).collect()
     }

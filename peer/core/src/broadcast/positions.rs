@@ -124,6 +124,7 @@ impl Broadcast {
         for id in told {
             self.mark_stale(now, id, |other| other == link);
         }
+        self.entrust(link, started + START_TOLERANCE);
         let wants_earlier = self.logs.start(clocks).wanted_ms < self.complete_since_ms(clocks);
         self.tell(clocks, link, wants_earlier);
     }
