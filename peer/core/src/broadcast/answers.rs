@@ -53,10 +53,7 @@ impl Broadcast {
             through
         };
         let first = entries.first().map(|entry| entry.number());
-        if !want.log.is_latest()
-            && entrusted.end <= through.saturating_add(1)
-            && entries.iter().any(|entry| entry.message.is_large())
-        {
+        if !want.log.is_latest() && entries.iter().any(|entry| entry.message.is_large()) {
             entries.extend(log.preview(through.max(previewed), want.through));
         }
         let answers = Some(entries.len() as u64);
@@ -73,7 +70,7 @@ impl Broadcast {
                 // A newcomer would skip a message from before its start if a later one overtook it.
                 class: class(
                     !log.is_own,
-                    entry.message.is_large() && entry.way.born_ms >= want.since_ms,
+                    entry.message.is_large() && entry.way.born_ms >= since_ms,
                 ),
             });
         }

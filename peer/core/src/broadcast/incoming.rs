@@ -223,6 +223,7 @@ impl Broadcast {
             is_shown: false,
         };
         let had = log.have;
+        log.note_entrusted(&entry, wanted_ms);
         log.insert(clocks.mono, entry);
         log.advance(wanted_ms);
         if log.have > had {

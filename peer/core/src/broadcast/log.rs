@@ -75,7 +75,7 @@ pub(super) struct Remote {
     /// The latest run of consecutive messages that the neighbour has fetched from us.
     pub(super) served: Range<u64>,
     /// Our own messages from before the neighbour's start that nobody else has. It fetches them for
-    /// the members that are away, and would skip them if it got a later message first.
+    /// the members that are away.
     pub(super) entrusted: Range<u64>,
     /// A WANT before this time shows that our last answer has arrived quickly.
     pub(super) quick_until: Mono,
@@ -168,6 +168,11 @@ pub(super) struct Log {
     pub(super) dropped: u64,
     /// The lowest number that is recent enough for the application. It gets all higher ones too.
     pub(super) wanted_from: Option<u64>,
+    /// Set if the author has asked us to keep messages from before our start. We then skip only
+    /// what the first complete answer has left out, which ends with this number.
+    pub(super) skippable: Option<u64>,
+    /// The messages up to this number are from before our start, so no later one waits for them.
+    pub(super) unawaited: u64,
     /// The application has been told that the messages up to this number are lost.
     pub(super) excused: u64,
     /// A neighbour that is gone had the messages up to this number.
@@ -282,6 +287,17 @@ impl Log {
         self.entries.insert(self.index_after(entry.number()), entry);
     }
 
+    /// Notes what a new message says about earlier ones that we keep only for absent members.
+    pub(super) fn note_entrusted(&mut self, entry: &Entry, wanted_ms: u64) {
+        let previous = entry.number().saturating_sub(1);
+        if self.skippable.is_some()
+            && entry.previous_born_ms() < wanted_ms
+            && self.wanted_from.is_none_or(|first| previous < first)
+        {
+            self.unawaited = self.unawaited.max(previous);
+        }
+    }
+
     /// Moves `have` over the messages that have arrived, and over a gap that lies before
     /// `wanted_ms` and before everything that the application gets.
     pub(super) fn advance(&mut self, wanted_ms: u64) {
@@ -289,7 +305,8 @@ impl Log {
             let (number, previous) = (next.number(), next.number().saturating_sub(1));
             if previous > self.have {
                 let has_begun = self.wanted_from.is_some_and(|first| first < number);
-                if has_begun || next.previous_born_ms() >= wanted_ms {
+                let is_entrusted = self.skippable.is_some_and(|last| last < previous);
+                if has_begun || is_entrusted || next.previous_born_ms() >= wanted_ms {
                     return;
                 }
                 self.dropped = previous;
@@ -354,7 +371,8 @@ impl Log {
     pub(super) fn has_predecessor_of(&self, message: &Signed) -> bool {
         match message.place.map(|place| place.order) {
             Some(Order::After(distance)) => {
-                self.contains(message.sequence.saturating_sub(distance))
+                let number = message.sequence.saturating_sub(distance);
+                number <= self.unawaited || self.contains(number)
             }
             _ => true,
         }

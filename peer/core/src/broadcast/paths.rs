@@ -113,10 +113,7 @@ impl Broadcast {
             is_wanted
                 && Some(*id) != from
                 && !neighbors.is_run_of(*id, message.origin, message.epoch)
-                && remote.is_none_or(|remote| {
-                    remote.have < message.sequence
-                        && remote.entrusted.end <= remote.have.saturating_add(1)
-                })
+                && remote.is_none_or(|remote| remote.have < message.sequence)
         });
         links.map(|(id, _)| id).collect()
     }

@@ -13,7 +13,7 @@ use std::collections::BinaryHeap;
 use std::time::Duration;
 
 use easypeers_proto::crypto::place::LogId;
-use easypeers_proto::wire::frame::{Position, Positions};
+use easypeers_proto::wire::frame::{Position, Positions, Wish};
 
 use super::fetch::WANT_RATE;
 use super::links::RELINK_TIME;
@@ -83,7 +83,10 @@ impl Log {
             have,
             kept,
             cost: self.path.cost,
-            wish: self.path.wish(link),
+            wish: match self.remotes.get(&link) {
+                Some(remote) if remote.have.saturating_add(1) < remote.entrusted.end => Wish::Send,
+                _ => self.path.wish(link),
+            },
             born_ms: if kept == 0 { self.born_ms } else { 0 },
         }
     }
@@ -371,6 +374,12 @@ impl Broadcast {
         }
         if let Some(round_trip) = neighbors.get(link).and_then(Link::rtt) {
             (log.uplink).on_position(clocks.mono, position.have, round_trip);
+        }
+        // An author needs no source, so this wish asks us to keep its earlier messages.
+        let is_author =
+            |link: &Link| LogId::new(link.peer, link.said().epoch, false) == position.log;
+        if position.wish == Wish::Send && neighbors.get(link).is_some_and(is_author) {
+            log.skippable.get_or_insert(0);
         }
         let was_withheld = log.have > 0 && !log.remotes.contains_key(&link);
         if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::super::{ms, seconds};
 use super::bring_back;
-use super::room::on_both_transports;
+use super::room::{on_both_transports, slowest};
 
 #[test]
 #[ignore = "slow"]
@@ -72,4 +72,31 @@ fn a_newcomer_keeps_all_lines_for_an_absent_member_while_their_author_goes_on_wr
             assert!(chloe.read("strokes").len() <= count as usize / 2);
         });
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn new_lines_do_not_wait_for_what_a_newcomer_keeps_for_an_absent_member() {
+    on_both_transports(None, async |room| {
+        let [anna, ben] = room.fill().await;
+        ben.go_away();
+        anna.stream("strokes", 100, 10_000, ms(200)).await;
+        sleep(seconds(2)).await;
+        room.bits_per_second.store(800_000, Relaxed);
+        let chloe = room.start(2, 0, |_| {}).await;
+        let (strokes, chat) = join(
+            anna.stream("strokes", 16, 20, ms(500)),
+            anna.stream("chat", 16, 20, ms(500)),
+        )
+        .await;
+        sleep(seconds(10)).await;
+        for sent in [strokes, chat] {
+            let worst = slowest(&chloe, &sent);
+            assert!(worst < seconds(2), "{worst:?}");
+        }
+        anna.close().await;
+        bring_back(&ben).await;
+        sleep(seconds(15)).await;
+        assert_eq!((ben.read("strokes").len(), ben.has_lagged()), (116, false));
+    });
 }
