@@ -99,6 +99,10 @@ impl Broadcast {
         }
     }
 
+    pub(crate) fn is_relinking(&self, now: Mono) -> bool {
+        now < self.relinks_until
+    }
+
     /// Whether we have just returned, and may yet link to a member that has what our first
     /// neighbours lack.
     pub(super) fn expects_links(&self, now: Mono, neighbors: &Neighbors) -> bool {

@@ -79,6 +79,11 @@ impl Mesh {
         self.broadcast.is_witnessed_since(time_ms)
     }
 
+    /// Whether we have only just got our first link, so that further ones are to be expected.
+    pub(crate) fn is_relinking(&self, now: Mono) -> bool {
+        self.broadcast.is_relinking(now)
+    }
+
     /// Sets whether a member that is away may return for the broadcasts that we send without a
     /// link.
     pub(crate) const fn set_expects_return(&mut self, expects_return: bool) {

@@ -186,13 +186,19 @@ impl Peer {
             return self.begin_outage(since_ms);
         }
         let is_back = self.members.is_in() && (self.is_linked() || count.others.is_some());
-        if let Some(outage) = self.outage.take_if(|_| is_back)
-            && self.now.wall_ms.saturating_sub(outage.since_ms)
-                >= ms(KEPT_FOR.saturating_sub(FETCH_TIME))
+        let Some(outage) = self.outage.take_if(|_| is_back) else {
+            return;
+        };
+        if self.now.wall_ms.saturating_sub(outage.since_ms)
+            >= ms(KEPT_FOR.saturating_sub(FETCH_TIME))
             && (outage.had_company || self.is_linked())
             && !self.mesh.is_witnessed_since(outage.since_ms)
         {
-            self.out.push_back(Output::Missed(1));
+            // Our first neighbour may be a newcomer, and the next one a witness.
+            match self.mesh.is_relinking(self.now.mono) {
+                true => self.outage = Some(outage),
+                false => self.out.push_back(Output::Missed(1)),
+            }
         }
     }
 }

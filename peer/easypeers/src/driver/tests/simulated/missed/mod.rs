@@ -417,6 +417,26 @@ fn a_long_absence_from_a_quiet_room_gives_no_lagged() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_long_absence_gives_no_lagged_if_the_first_neighbour_is_a_newcomer() {
+    on_both_transports(None, async |room| {
+        room.latency_ms.store(150, Relaxed);
+        let anna = room.join(0).await;
+        room.latency_ms.store(5, Relaxed);
+        let ben = room.join(1).await;
+        sleep(seconds(10)).await;
+        anna.say("hello").await;
+        sleep(seconds(1)).await;
+        ben.go_away();
+        sleep(seconds(360)).await;
+        let _chloe = room.join(2).await;
+        ben.come_back();
+        sleep(seconds(30)).await;
+        ben.assert_chat(&["hello"]);
+    });
+}
+
+#[test]
 fn a_line_that_has_expired_gives_lagged_although_its_author_stays_silent() {
     for has_written_before in [false, true] {
         on_both_transports(None, async |room| {
