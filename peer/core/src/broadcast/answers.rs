@@ -42,11 +42,7 @@ impl Broadcast {
         let (previewed, quick_until) = (log.remotes.get(&link)).map_or((0, Mono::ZERO), |remote| {
             (remote.previewed, remote.quick_until)
         });
-        let entrusted = (log.remotes.get(&link)).map_or(0..0, |remote| remote.entrusted.clone());
-        let first = (log.entries.iter()).find(|entry| entrusted.contains(&entry.number()));
-        let since_ms = first.map_or(want.since_ms, |entry| entry.way.born_ms.min(want.since_ms));
-        let (mut entries, through) =
-            log.answer(&Want { since_ms, ..*want }, clocks.mono < quick_until);
+        let (mut entries, through) = log.answer(want, clocks.mono < quick_until);
         let through = if entries.is_empty() {
             log.have
         } else {
@@ -70,7 +66,7 @@ impl Broadcast {
                 // A newcomer would skip a message from before its start if a later one overtook it.
                 class: class(
                     !log.is_own,
-                    entry.message.is_large() && entry.way.born_ms >= since_ms,
+                    entry.message.is_large() && entry.way.born_ms >= want.since_ms,
                 ),
             });
         }

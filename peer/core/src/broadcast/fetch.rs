@@ -185,9 +185,7 @@ impl Broadcast {
             .stuck_since
             .is_some_and(|at| at < self.relinks_until.max(self.woke_until))
             && (log.remotes.values()).any(|remote| log.is_offered_by(remote));
-        let is_awaited = !id.is_latest()
-            && log.unawaited <= log.have
-            && (is_missed || log.fetch.is_some_and(is_likely));
+        let is_awaited = !id.is_latest() && (is_missed || log.fetch.is_some_and(is_likely));
         self.inbox.set_awaited(
             id,
             is_awaited.then(|| log.last().map_or(0, Signed::clock_ms)),
@@ -449,9 +447,6 @@ impl Broadcast {
             fetch.received = fetch.received.saturating_add(more);
             if id.is_latest() && fetch.is_answered() {
                 log.have = fetch.through.min(log.top()).max(log.have);
-                self.on_progress(clocks, id);
-            } else if fetch.is_answered() && fetch.after == 0 && log.skippable.is_some() {
-                log.skippable = Some(fetch.through);
                 self.on_progress(clocks, id);
             }
         }

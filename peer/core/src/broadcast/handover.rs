@@ -149,11 +149,11 @@ impl Handover {
         (unreceived.map(|tracked| &tracked.message)).filter(|message| message.is_manifest())
     }
 
-    /// Our messages from before this time that no member has received, oldest first.
-    pub(super) fn unreceived_before(&self, time: Mono) -> impl Iterator<Item = &Signed> {
-        (self.unvouched())
-            .filter(move |tracked| !tracked.is_received && tracked.published < time)
-            .map(|tracked| &*tracked.message)
+    /// The number of our oldest ordered message that no member has received, and when we sent it.
+    pub(super) fn first_unreceived(&self) -> Option<(u64, Mono)> {
+        let is_meant = |tracked: &&Tracked| !tracked.is_received && tracked.message.is_ordered();
+        let first = self.unvouched().find(is_meant)?;
+        Some((first.message.sequence, first.published))
     }
 
     /// Stops waiting for the messages that some member has received. Call this when nobody stays in

@@ -49,7 +49,7 @@ impl Broadcast {
         let is_current = message
             .log
             .is_some_and(|id| self.logs.present.contains_key(&id));
-        if is_known {
+        if is_known && !self.is_backfill(message) {
             Some(Refusal::Duplicate)
         } else if !(is_current && message.way.is_fetched
             || is_timely(now.wall_ms, message, kept_ms))
@@ -73,7 +73,8 @@ impl Broadcast {
         let log = message.log.and_then(|id| self.logs.get(id));
         let remote = log.and_then(|log| log.remotes.get(&message.link));
         Context {
-            asked: message.way.is_fetched && remote.is_some_and(|remote| remote.asked_through > 0),
+            asked: message.way.is_fetched && remote.is_some_and(|remote| remote.asked_through > 0)
+                || self.is_backfill(message),
             is_from_author: neighbors.is_run_of(message.link, message.origin, message.epoch),
             is_backed: log.is_some_and(|log| self.is_backed(log)),
             up_since: (neighbors.get(message.link).and_then(Link::up_since)).unwrap_or(now),
@@ -106,6 +107,9 @@ impl Broadcast {
             is_fetched: context.asked,
         };
         let arrival = Arrival { link, way, message };
+        if let Some(id) = headline.log.filter(|_| self.is_backfill(&headline)) {
+            return self.on_backfill(clocks, id, &arrival);
+        }
         // A bridged message shows only the route to its bridge, and nobody replies to a beacon.
         if !matches!(headline.kind, Kind::Bridged | Kind::Beacon) {
             self.out.push(Output::AuthorSeen(arrival.clone()));
@@ -223,7 +227,6 @@ impl Broadcast {
             is_shown: false,
         };
         let had = log.have;
-        log.note_entrusted(&entry, wanted_ms);
         log.insert(clocks.mono, entry);
         log.advance(wanted_ms);
         if log.have > had {
@@ -393,6 +396,7 @@ impl Broadcast {
         if refusal == Refusal::OtherTime
             && let Some(remote) = log.remotes.get_mut(&message.link)
         {
+            remote.refused = remote.refused.max(message.sequence);
             remote.dropped = remote.dropped.max(message.sequence);
             let born_ms = our_time(now, neighbors, message.link, message.way.born_ms);
             log.born_ms = log.born_ms.max(born_ms);

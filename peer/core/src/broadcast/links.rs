@@ -84,6 +84,9 @@ impl Broadcast {
         });
         self.count_hearsay();
         self.leave_paths(now, link);
+        for id in Vec::from_iter(self.logs.by_id.keys().copied()) {
+            self.backfill(now, neighbors, id);
+        }
         self.review_all(clocks, neighbors);
     }
 

@@ -74,9 +74,10 @@ pub(super) struct Remote {
     pub(super) pushed: u64,
     /// The latest run of consecutive messages that the neighbour has fetched from us.
     pub(super) served: Range<u64>,
-    /// Our own messages from before the neighbour's start that nobody else has. It fetches them for
-    /// the members that are away.
-    pub(super) entrusted: Range<u64>,
+    /// We have refused its messages up to this number for their age, and do not ask for them again.
+    pub(super) refused: u64,
+    /// The lowest number that we have sent it to keep for absent members, or 0.
+    pub(super) backfilled: u64,
     /// A WANT before this time shows that our last answer has arrived quickly.
     pub(super) quick_until: Mono,
     /// The last small message that it has had ahead of its turn.
@@ -95,6 +96,12 @@ pub(super) struct Remote {
     pub(super) has_more: bool,
     /// How many WANT frames in a row have failed.
     pub(super) failures: u8,
+}
+
+impl Remote {
+    pub(super) const fn keeps(&self, number: u64) -> bool {
+        self.dropped < number && number <= self.have
+    }
 }
 
 /// A WANT whose answer is incomplete.
@@ -168,11 +175,6 @@ pub(super) struct Log {
     pub(super) dropped: u64,
     /// The lowest number that is recent enough for the application. It gets all higher ones too.
     pub(super) wanted_from: Option<u64>,
-    /// Set if the author has asked us to keep messages from before our start. We then skip only
-    /// what the first complete answer has left out, which ends with this number.
-    pub(super) skippable: Option<u64>,
-    /// The messages up to this number are from before our start, so no later one waits for them.
-    pub(super) unawaited: u64,
     /// The application has been told that the messages up to this number are lost.
     pub(super) excused: u64,
     /// A neighbour that is gone had the messages up to this number.
@@ -194,7 +196,7 @@ pub(super) struct Log {
 
 impl Log {
     /// The index of the first entry after this number.
-    fn index_after(&self, number: u64) -> usize {
+    pub(super) fn index_after(&self, number: u64) -> usize {
         self.entries
             .partition_point(|entry| entry.number() <= number)
     }
@@ -207,6 +209,13 @@ impl Log {
     /// Whether this message has arrived, or is not awaited any more.
     pub(super) fn contains(&self, number: u64) -> bool {
         number <= self.have || self.keeps(number)
+    }
+
+    /// Whether we have skipped this message as too old for the application, and keep the next one.
+    pub(super) fn may_backfill(&self, number: u64) -> bool {
+        number == self.dropped
+            && self.wanted_from.is_none_or(|first| number < first)
+            && (self.entries.front()).is_some_and(|next| next.number().saturating_sub(1) == number)
     }
 
     /// This message, if we keep it although it is too old for the application.
@@ -287,17 +296,6 @@ impl Log {
         self.entries.insert(self.index_after(entry.number()), entry);
     }
 
-    /// Notes what a new message says about earlier ones that we keep only for absent members.
-    pub(super) fn note_entrusted(&mut self, entry: &Entry, wanted_ms: u64) {
-        let previous = entry.number().saturating_sub(1);
-        if self.skippable.is_some()
-            && entry.previous_born_ms() < wanted_ms
-            && self.wanted_from.is_none_or(|first| previous < first)
-        {
-            self.unawaited = self.unawaited.max(previous);
-        }
-    }
-
     /// Moves `have` over the messages that have arrived, and over a gap that lies before
     /// `wanted_ms` and before everything that the application gets.
     pub(super) fn advance(&mut self, wanted_ms: u64) {
@@ -305,8 +303,7 @@ impl Log {
             let (number, previous) = (next.number(), next.number().saturating_sub(1));
             if previous > self.have {
                 let has_begun = self.wanted_from.is_some_and(|first| first < number);
-                let is_entrusted = self.skippable.is_some_and(|last| last < previous);
-                if has_begun || is_entrusted || next.previous_born_ms() >= wanted_ms {
+                if has_begun || next.previous_born_ms() >= wanted_ms {
                     return;
                 }
                 self.dropped = previous;
@@ -371,8 +368,7 @@ impl Log {
     pub(super) fn has_predecessor_of(&self, message: &Signed) -> bool {
         match message.place.map(|place| place.order) {
             Some(Order::After(distance)) => {
-                let number = message.sequence.saturating_sub(distance);
-                number <= self.unawaited || self.contains(number)
+                self.contains(message.sequence.saturating_sub(distance))
             }
             _ => true,
         }
@@ -409,7 +405,7 @@ impl Log {
 }
 
 /// How many of these messages it takes to reach one of the limits.
-fn count_within<'a>(
+pub(super) fn count_within<'a>(
     entries: impl Iterator<Item = &'a Entry>,
     (most, most_bytes): (usize, usize),
 ) -> usize {

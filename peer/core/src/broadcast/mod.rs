@@ -40,11 +40,13 @@
 //! - `positions` finds missing messages, `fetch` and `answers` repair them, and `losses` gives them
 //!   up. `queues` tells them from delayed ones.
 //! - `publisher`, `outgoing` and `handover` send our own messages and see them confirmed.
+//! - `backfill` copies what only we have to a newcomer, for members that are away.
 //! - `large` transfers pieces.
 //! - `links` handles links that come and go, and `progress` does so for authors.
 
 mod answers;
 mod authors;
+mod backfill;
 mod current;
 mod fetch;
 mod handover;
@@ -87,6 +89,7 @@ use crate::rate::{Rate, TokenBucket};
 use crate::time::{Mono, Now};
 use crate::tree::Tree;
 use authors::{AUTHOR_TTL, Authors};
+use backfill::Heir;
 use handover::Handover;
 use inbox::Inbox;
 use large::LargeMessages;
@@ -147,6 +150,7 @@ pub struct Broadcast {
     pub(crate) tree: Tree,
     large: LargeMessages,
     pub(crate) handover: Handover,
+    heir: Option<Heir>,
     asks: TokenBucket,
     first_link: Option<Mono>,
     /// When a neighbour last pushed a new message of a log to us.
@@ -198,6 +202,7 @@ impl Broadcast {
             tree: Tree::new(),
             large: LargeMessages::default(),
             handover: Handover::default(),
+            heir: None,
             asks: TokenBucket::full(Mono::ZERO, ASK_RATE),
             first_link: None,
             pushed_at: Mono::ZERO,

@@ -200,29 +200,13 @@ impl Broadcast {
         }
     }
 
-    /// Notes which of our messages the new neighbour on this link must keep for absent members,
-    /// because they are from before it `started` and nobody else has them.
-    pub(super) fn entrust(&mut self, link: LinkId, started: Mono) {
-        for message in self.handover.unreceived_before(started) {
-            let log = message.log.and_then(|id| self.logs.get_mut(id));
-            if let Some(remote) = log.and_then(|log| log.remotes.get_mut(&link))
-                && message.is_ordered()
-            {
-                if remote.entrusted.is_empty() {
-                    remote.entrusted.start = message.sequence;
-                }
-                remote.entrusted.end = message.sequence.saturating_add(1);
-            }
-        }
-    }
-
     /// Pushes the manifests of our large values that nobody is fetching to a neighbour that has
     /// come later. It then downloads them for the members that are away.
     fn offer_stranded(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
         let large = self.handover.unreceived_large();
         for message in large.filter(|message| message.is_ordered() && message.lane != Lane::PLAIN) {
             let remote = (message.log).and_then(|id| self.logs.get(id)?.remotes.get(&link));
-            if remote.is_some_and(|remote| remote.have >= message.sequence)
+            if remote.is_some_and(|remote| remote.keeps(message.sequence))
                 && self.large.is_stranded(now, &message.id, link)
             {
                 self.large.add_readers(now, message, neighbors, vec![link]);

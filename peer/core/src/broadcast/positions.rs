@@ -13,7 +13,7 @@ use std::collections::BinaryHeap;
 use std::time::Duration;
 
 use easypeers_proto::crypto::place::LogId;
-use easypeers_proto::wire::frame::{Position, Positions, Wish};
+use easypeers_proto::wire::frame::{Position, Positions};
 
 use super::fetch::WANT_RATE;
 use super::links::RELINK_TIME;
@@ -83,10 +83,7 @@ impl Log {
             have,
             kept,
             cost: self.path.cost,
-            wish: match self.remotes.get(&link) {
-                Some(remote) if remote.have.saturating_add(1) < remote.entrusted.end => Wish::Send,
-                _ => self.path.wish(link),
-            },
+            wish: self.path.wish(link),
             born_ms: if kept == 0 { self.born_ms } else { 0 },
         }
     }
@@ -123,11 +120,11 @@ impl Broadcast {
             backlog_until: Mono::ZERO,
             wants: TokenBucket::full(now, WANT_RATE),
         };
+        self.choose_heir(clocks, neighbors, link, started + START_TOLERANCE);
         self.outlets.insert(link, outlet);
         for id in told {
             self.mark_stale(now, id, |other| other == link);
         }
-        self.entrust(link, started + START_TOLERANCE);
         let wants_earlier = self.logs.start(clocks).wanted_ms < self.complete_since_ms(clocks);
         self.tell(clocks, link, wants_earlier);
     }
@@ -343,6 +340,7 @@ impl Broadcast {
             self.confirm(clocks, neighbors, link, position.log);
             self.consider_source(clocks.mono, position.log, link);
             self.review(clocks, neighbors, position.log);
+            self.backfill(clocks.mono, neighbors, position.log);
         }
     }
 
@@ -375,17 +373,11 @@ impl Broadcast {
         if let Some(round_trip) = neighbors.get(link).and_then(Link::rtt) {
             (log.uplink).on_position(clocks.mono, position.have, round_trip);
         }
-        // An author needs no source, so this wish asks us to keep its earlier messages.
-        let is_author =
-            |link: &Link| LogId::new(link.peer, link.said().epoch, false) == position.log;
-        if position.wish == Wish::Send && neighbors.get(link).is_some_and(is_author) {
-            log.skippable.get_or_insert(0);
-        }
         let was_withheld = log.have > 0 && !log.remotes.contains_key(&link);
         if let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default) {
             let dropped = position.have.saturating_sub(position.kept.into());
             remote.have = remote.have.max(position.have);
-            remote.dropped = remote.dropped.max(dropped);
+            remote.dropped = remote.refused.max(dropped);
             remote.cost = position.cost.saturating_add(self.tree.link_cost(link));
             remote.wish = position.wish;
         }

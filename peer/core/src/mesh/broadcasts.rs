@@ -151,6 +151,11 @@ impl Mesh {
         self.broadcast.last_served_alone(&self.neighbors)
     }
 
+    /// Whether a newcomer has yet to confirm messages that it is to keep for absent members.
+    pub(crate) fn is_backfilling(&self) -> bool {
+        self.broadcast.is_backfilling()
+    }
+
     /// Whether a neighbour has yet to confirm our goodbye.
     pub(crate) const fn awaits_last_answers(&self) -> bool {
         !self.broadcast.unanswered.is_empty()

@@ -172,15 +172,17 @@ impl Peer {
         }
     }
 
-    /// The time until which the links are needed to deliver our goodbye, and to forward the
-    /// goodbyes of other members. It is `None` if they are needed for neither. `began` is the time
-    /// of our goodbye.
+    /// The time until which the links are needed to deliver our goodbye and our backfill, and to
+    /// forward the goodbyes of other members. It is `None` if they are not needed. `began` is the
+    /// time of our goodbye.
     fn end_of_goodbyes(&self, began: Mono) -> Option<Mono> {
         let round_trip =
             (self.mesh.neighbors().map(|neighbor| neighbor.rtt).max()?).unwrap_or_default();
         let round_trip = round_trip.min(MAX_ROUND_TRIP);
         let listed = self.members.list().take(2).count();
-        let ours = (listed > 0 && self.mesh.awaits_last_answers()).then(|| began + GOODBYE_TIMEOUT);
+        let is_needed =
+            (listed > 0 && self.mesh.awaits_last_answers()) || self.mesh.is_backfilling();
+        let ours = is_needed.then(|| began + GOODBYE_TIMEOUT);
         // Forwarding takes two other members: one that leaves, and one that has to hear of it.
         let last = self.departure.last_goodbye.filter(|_| listed > 1);
         let others = last.map(|at| (at + NEXT_GOODBYE_WAIT).min(began + MAX_FORWARDING_TIME));

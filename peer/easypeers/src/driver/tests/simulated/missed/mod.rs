@@ -4,6 +4,7 @@
 mod backlog;
 mod closing;
 mod current;
+mod heirs;
 mod mixed;
 mod photos;
 mod room;
