@@ -139,13 +139,11 @@ pub struct Failure {
 
 impl Failure {
     /// Creates a failure whose message consists of `error` and its chain of sources.
-    pub fn new(code: &'static str, error: &dyn Error) -> Self {
-        let causes = std::iter::successors(Some(error), |&error| error.source());
-        let mut message = String::new();
+    pub fn new(code: &'static str, error: &impl Error) -> Self {
+        let causes = std::iter::successors(error.source(), |&error| error.source());
+        let mut message = error.to_string();
         for words in causes.map(ToString::to_string) {
-            if message.is_empty() {
-                message = words;
-            } else if !message.contains(&words) {
+            if !message.contains(&words) {
                 message = format!("{message}: {words}");
             }
         }
