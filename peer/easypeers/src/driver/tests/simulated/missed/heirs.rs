@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::super::{ms, seconds};
 use super::room::{Person, Room, on_both_transports, slowest};
-use super::{NOTHING, bring_back};
+use super::{LONG_PASSES, NOTHING, bring_back, photo};
 
 /// Starts a member, and waits for its first link.
 async fn meet(room: &Room, number: u8) -> Person {
@@ -114,7 +114,7 @@ fn lines_reach_an_absent_member_that_neither_their_author_nor_their_keeper_has_m
 #[test]
 #[ignore = "slow"]
 fn a_conversation_outlasts_several_quick_changes_of_the_only_member() {
-    on_both_transports(super::LONG_PASSES, async |room| {
+    on_both_transports(LONG_PASSES, async |room| {
         let [anna, ben, chloe] = room.fill().await;
         ben.go_away();
         let (lines, strokes) = join(
@@ -159,6 +159,29 @@ fn a_newcomer_keeps_nothing_of_an_empty_room_and_a_megabyte_of_a_busy_past() {
                 (chloe.read("strokes").len(), chloe.has_lagged()),
                 (0, false)
             );
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_newcomer_keeps_a_photo_for_an_absent_member_when_its_author_closes() {
+    for pause in [2, 14, 40] {
+        on_both_transports(None, async |room| {
+            let [anna, ben] = room.fill().await;
+            ben.go_away();
+            let lines = ["before".to_owned(), photo(1), "after".to_owned()];
+            for line in &lines {
+                anna.say(line).await;
+            }
+            sleep(seconds(pause)).await;
+            let chloe = room.start(2, 0, |_| {}).await;
+            sleep(seconds(15)).await;
+            anna.process.run(anna.peer.flush()).await.unwrap();
+            anna.close().await;
+            bring_back(&ben).await;
+            assert!(ben.read("chat") == lines && !ben.has_lagged());
+            chloe.assert_chat(NOTHING);
         });
     }
 }
