@@ -769,10 +769,14 @@ impl Peer {
 
     /// The second step of leaving: delivers and acknowledges the messages that were held back to
     /// keep their order. Pass the result to [`new`](Self::new) when joining this swarm again.
-    pub fn deliver_rest(&mut self, now: Now) -> Delivered {
+    pub fn deliver_rest(&mut self, now: Now, around: &dyn Surroundings) -> Delivered {
         self.set_time(now);
         self.directs.leave();
         self.mesh.release_held(now);
+        while let Some(output) = self.mesh.poll_output() {
+            self.on_mesh(output, around);
+        }
+        self.release_all_early(around);
         self.mesh.delivered(now)
     }
 

@@ -135,7 +135,7 @@ impl Membership {
             self.depart(reply).await;
             self.finish();
         }
-        let rest = self.peer.deliver_rest(self.clock.both());
+        let rest = self.peer.deliver_rest(self.clock.both(), &self.io);
         match &mut end {
             End::Rejoin { delivered, .. } => *delivered = rest,
             End::Closed => {

@@ -203,7 +203,7 @@ impl World {
     pub(crate) fn leave(&mut self, at: usize) {
         self.act(at, |peer, now| peer.finish(now, &Plain));
         self.act(at, |peer, now| {
-            peer.deliver_rest(now);
+            peer.deliver_rest(now, &Plain);
             peer.leave();
         });
         // This includes links that are not up yet.
