@@ -89,6 +89,13 @@ impl Broadcast {
             && message.is_large()
             && continues_stream(message, cost)
             && self.is_fully_linked();
+        // As the tree's root, an author would upload all pieces to everybody. It leaves that to one
+        // neighbour, as the other authors leave it to the root.
+        let is_relayed = message.is_manifest() && message.is_large() && self.is_fully_linked();
+        let relay = || {
+            let links = neighbors.mesh_links().map(|(id, _)| id);
+            (links.filter(|id| self.tree.has(*id))).min_by_key(|id| self.tree.link_cost(*id))
+        };
         let is_broken = self.traffic.floods_around_crashes(now, message.bytes.len());
         let may_flood = (is_second_hop || is_broken || self.traffic.may_flood(now))
             && neighbors.count() <= MAX_FLOODED_LINKS
@@ -107,6 +114,8 @@ impl Broadcast {
             let is_wanted = match remote.map_or(Wish::Open, |remote| remote.wish) {
                 Wish::Open if goes_straight => from.is_none() || must_flood,
                 Wish::Open if is_returning && from.is_some() && message.is_large() => must_flood,
+                Wish::Open if is_relayed && from.is_none() => relay() == Some(*id),
+                Wish::Open if is_relayed && is_from_author => true,
                 Wish::Open => self.tree.has(*id) || must_flood || floods,
                 wish => wish == Wish::Send || (is_broken && floods && !link.is_through_tracker()),
             };

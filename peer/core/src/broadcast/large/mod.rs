@@ -205,6 +205,17 @@ impl LargeMessages {
         };
         let pieces = vec![Piece::Missing; manifest.chunks()];
         let mut held = LargeMessage::new(now, *way, message, manifest.size(), pieces);
+        // A manifest that we have fetched from its author has most likely waited behind pieces for
+        // our source. A second download from the author would have to share its uplink with those.
+        if way.is_fetched && way.hops == 1 {
+            let mut earlier = self.held.incomplete.values();
+            let moving = earlier.find(|other| other.precedes(&held) && other.timeouts == 0);
+            (held.sources).extend(
+                moving
+                    .and_then(|other| other.sources.front())
+                    .filter(|other| *other != link),
+            );
+        }
         held.sources.push_back(*link);
         // An ordered message does not overtake earlier ones, which it would have to wait for.
         let is_behind = self

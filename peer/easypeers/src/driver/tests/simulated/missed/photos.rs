@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::workloads::backend::Backend;
 use super::super::{ms, seconds, until};
-use super::room::{Person, Room, on_both_transports, over_webrtc};
+use super::room::{Person, Room, on_both_transports, over_webrtc, slowest};
 use super::{LONG_PASSES, photo};
 use crate::{ChannelOptions, User};
 
@@ -446,4 +446,51 @@ fn a_photo_and_its_caption_arrive_after_a_short_outage_of_their_author() {
             }
         });
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn in_a_small_room_an_author_uploads_its_photos_once_wherever_it_is_in_the_tree() {
+    for (size, author) in [(3, 0), (3, 1), (3, 2), (5, 1)] {
+        for pause in [1, 300] {
+            on_both_transports(None, async |room| {
+                let mut people = Vec::new();
+                for number in 0..size {
+                    people.push(room.join(number).await);
+                }
+                sleep(seconds(5)).await;
+                let anna = people.remove(author);
+                anna.host.limit_uplink(8_000_000.0);
+                let before = anna.peer.stats().bytes_sent;
+                let sent = anna.stream("photos", 5, 1_000_000, ms(pause)).await;
+                sleep(seconds(10)).await;
+                let bytes = anna.peer.stats().bytes_sent - before;
+                let worst = people.iter().map(|reader| slowest(reader, &sent)).max();
+                let case = format!("author {author} of {size}, {pause} ms: {bytes}, {worst:?}");
+                assert!(bytes < 5_500_000 && worst < Some(seconds(7)), "{case}");
+            });
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_reader_that_closes_gets_the_line_behind_the_unfinished_photo_of_a_killed_author() {
+    on_both_transports(None, async |room| {
+        let [ben, _chloe] = room.fill().await;
+        room.bits_per_second.store(800_000, Relaxed);
+        let anna = room.join(2).await;
+        sleep(seconds(5)).await;
+        anna.say(&photo(2)).await;
+        anna.say("caption").await;
+        sleep(seconds(1)).await;
+        anna.go_away();
+        sleep(seconds(4)).await;
+        ben.close().await;
+        sleep(ms(100)).await;
+        assert_eq!(
+            (ben.read("chat"), ben.has_lagged()),
+            (vec!["caption".into()], true)
+        );
+    });
 }
