@@ -30,6 +30,9 @@ const FULL_MERGE_TIME: Duration = Duration::from_millis(500);
 const MAX_MERGE_TIME: Duration = Duration::from_secs(5);
 const MAX_SLOW_MERGE_TIME: Duration = Duration::from_secs(40);
 
+/// How long a merge waits for the `join` of its authors.
+const MAX_JOIN_TIME: Duration = Duration::from_secs(2);
+
 /// How long other lanes wait for a backlog of large values.
 const MAX_BULK_TIME: Duration = Duration::from_millis(500);
 
@@ -89,7 +92,16 @@ struct Merge {
     overtaken: Mono,
     /// The logs that take part.
     logs: Vec<LogId>,
+    /// The application may not have had the `join` of one of their authors. That author's messages
+    /// would wait for it after the merge, and lose their places.
+    awaits_join: bool,
     held: Vec<Delivery>,
+}
+
+impl Merge {
+    fn earliest_end(&self) -> Mono {
+        (self.until).max(self.began + MAX_JOIN_TIME * u32::from(self.awaits_join))
+    }
 }
 
 /// A log of which we expect more missed messages.
@@ -199,6 +211,7 @@ impl Inbox {
             next_portion: None,
             overtaken: Mono::ZERO,
             logs: Vec::new(),
+            awaits_join: false,
             held: Vec::new(),
         });
         merge.logs.extend(log.filter(|id| !merge.logs.contains(id)));
@@ -209,6 +222,19 @@ impl Inbox {
         if let Some(merge) = &mut self.merge {
             merge.until = until.min(merge.limit);
         }
+    }
+
+    /// Says whether a merge that is under way must wait for the `join` of an author.
+    pub(super) const fn await_join(&mut self, awaits_join: bool) {
+        if let Some(merge) = &mut self.merge {
+            merge.awaits_join = awaits_join;
+        }
+    }
+
+    /// The logs of a merge that waits for the `join` of an author.
+    pub(super) fn awaiting_join(&self) -> Option<&[LogId]> {
+        let merge = self.merge.as_ref().filter(|merge| merge.awaits_join)?;
+        Some(&merge.logs)
     }
 
     /// Whether a message of this log waits for its predecessor or its pieces.
@@ -247,7 +273,7 @@ impl Inbox {
         if self.awaited.is_empty() || merge.next_portion.is_some() || merge.held.len() > PORTION.0 {
             return None;
         }
-        (self.awaited.values()).try_fold(merge.until, |time, awaited| {
+        (self.awaited.values()).try_fold(merge.earliest_end(), |time, awaited| {
             Some(time.max(awaited.bulk?.0 + MAX_BULK_TIME))
         })
     }
@@ -281,7 +307,7 @@ impl Inbox {
     fn end(&self) -> Option<Mono> {
         let merge = self.merge.as_ref()?;
         Some(merge.next_portion.unwrap_or(match self.awaited.is_empty() {
-            true => merge.until,
+            true => merge.earliest_end(),
             false => merge.limit,
         }))
     }

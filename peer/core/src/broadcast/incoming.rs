@@ -194,6 +194,9 @@ impl Broadcast {
             self.expect_losses(now);
         } else if is_wanted && !id.is_latest() && (way.is_fetched || has_waited) {
             self.inbox.merge(now, now, Some(message));
+            if self.logs.lacks_author(message) {
+                self.inbox.await_join(true);
+            }
         }
         // Most neighbours have a message that we have missed, and the others see our position.
         // Overload makes every repair that slow, so those behind us are still waiting then. And

@@ -108,6 +108,11 @@ impl Logs {
         !id.is_latest() || !self.lists_everybody || self.present.contains_key(&id)
     }
 
+    /// Whether the application's list has room for this message's author, and does not have it.
+    pub(super) fn lacks_author(&self, message: &Signed) -> bool {
+        !self.is_wanted(LogId::new(message.origin, message.epoch, true))
+    }
+
     /// Whether this message is a current value of ours or of a listed member.
     pub(super) fn is_current(&self, message: &Signed) -> bool {
         let id = message.log.filter(|id| id.is_latest());

@@ -93,6 +93,17 @@ impl Broadcast {
         self.large.on_author_back(author);
     }
 
+    /// Whether a merge waits for the `join` of an author, although none `awaits_join` any more.
+    pub(crate) fn has_all_joins(&self, awaits_join: &dyn Fn(PeerId) -> bool) -> bool {
+        self.inbox.awaiting_join().is_some_and(|logs| {
+            !(logs.iter().filter_map(|id| self.logs.get(*id)?.author)).any(awaits_join)
+        })
+    }
+
+    pub(crate) const fn on_all_joins(&mut self) {
+        self.inbox.await_join(false);
+    }
+
     /// Whether the application still waits for a message of this log, which ends with this number.
     pub(crate) fn has_more_of(&self, id: LogId, end: u64) -> bool {
         let log = self.logs.get(id);

@@ -211,6 +211,16 @@ impl Mesh {
         self.broadcast.set_lists_everybody(lists_everybody);
     }
 
+    /// Whether missed broadcasts wait for the `join` of an author, although none `awaits_join` any
+    /// more. Call [`on_all_joins`](Self::on_all_joins) then.
+    pub(crate) fn has_all_joins(&self, awaits_join: &dyn Fn(PeerId) -> bool) -> bool {
+        self.broadcast.has_all_joins(awaits_join)
+    }
+
+    pub(crate) fn on_all_joins(&mut self, now: Now) {
+        self.turn(now, false, |mesh| mesh.broadcast.on_all_joins());
+    }
+
     /// Stops waiting for vanished authors to finish their uploads.
     pub(crate) fn expect_no_author_back(&mut self) {
         self.broadcast.expect_no_author_back();

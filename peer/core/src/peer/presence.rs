@@ -100,6 +100,9 @@ impl Peer {
     pub(super) fn advance_presence(&mut self) {
         let listed = self.members.digest().count as usize;
         self.mesh.set_list(listed, !self.members.is_partial());
+        if self.mesh.has_all_joins(&|author| self.awaits_join(author)) {
+            self.mesh.on_all_joins(self.now);
+        }
         // A frozen author keeps its socket, so the tracker would count more members than we list.
         if (self.room.election.count.others).is_some_and(|others| others < listed) {
             self.mesh.expect_no_author_back();

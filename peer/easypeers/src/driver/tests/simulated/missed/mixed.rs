@@ -73,3 +73,35 @@ fn short_answers_follow_long_questions_after_a_short_freeze() {
         });
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn answers_of_a_member_that_stays_follow_the_questions_of_one_that_has_left() {
+    for (latency_ms, bits_per_second) in [(15, 100_000_000), (300, 100_000_000), (100, 200_000)] {
+        println!("{latency_ms} ms, {bits_per_second} bit/s");
+        on_both_transports(None, async |room| {
+            let [anna, ben, chloe, _others @ ..] = room.fill::<9>().await;
+            room.bits_per_second.store(bits_per_second, Relaxed);
+            room.latency_ms.store(latency_ms, Relaxed);
+            room.max_peers.store(2, Relaxed);
+            let dora = room.join(9).await;
+            sleep(seconds(5)).await;
+            dora.host.set_down(true);
+            dora.host.cut_websockets();
+            sleep(seconds(30)).await;
+            let mut lines = Vec::new();
+            for number in 0..10 {
+                let (author, reader) = [(&anna, &ben), (&ben, &anna)][number % 2];
+                let line = number.to_string();
+                author.say(&line).await;
+                until("the line", || reader.read("chat").contains(&line)).await;
+                lines.push(line);
+            }
+            anna.close().await;
+            chloe.stream("strokes", 30, 12_000, ms(20)).await;
+            dora.come_back();
+            sleep(seconds(25)).await;
+            dora.assert_chat(&lines);
+        });
+    }
+}
