@@ -306,10 +306,11 @@ impl Inbox {
     /// When the merge ends, unless more messages are awaited by then.
     fn end(&self) -> Option<Mono> {
         let merge = self.merge.as_ref()?;
-        Some(merge.next_portion.unwrap_or(match self.awaited.is_empty() {
-            true => merge.earliest_end(),
-            false => merge.limit,
-        }))
+        Some(match merge.next_portion {
+            Some(due) => due,
+            None if self.awaited.is_empty() => merge.earliest_end(),
+            None => merge.limit,
+        })
     }
 
     /// Delivers the next portion of the merge if that is due by this time. It delivers all if the
