@@ -26,7 +26,7 @@ const MAX_BYTES: usize = 36 << 20;
 /// In the first part of a merge, new messages wait too, because they may answer missed ones.
 const FULL_MERGE_TIME: Duration = Duration::from_millis(500);
 
-/// The longest merge, and the same while it holds only fetched messages and keeps delivering some.
+/// The longest merge, and the same while it holds only missed messages and keeps delivering some.
 const MAX_MERGE_TIME: Duration = Duration::from_secs(5);
 const MAX_SLOW_MERGE_TIME: Duration = Duration::from_secs(40);
 
@@ -52,6 +52,8 @@ pub struct Delivery {
     /// The content of a large message.
     pub data: Option<Vec<u8>>,
     pub(super) is_fetched: bool,
+    /// It was sent after the absence that we are catching up on.
+    pub(super) is_new: bool,
 }
 
 impl Delivery {
@@ -62,6 +64,7 @@ impl Delivery {
             born_ms: way.born_ms,
             data: None,
             is_fetched: way.is_fetched,
+            is_new: false,
         }
     }
 
@@ -224,6 +227,10 @@ impl Inbox {
         }
     }
 
+    pub(super) fn merge_began(&self) -> Option<Mono> {
+        self.merge.as_ref().map(|merge| merge.began)
+    }
+
     /// Says whether a merge that is under way must wait for the `join` of an author.
     pub(super) const fn await_join(&mut self, awaits_join: bool) {
         if let Some(merge) = &mut self.merge {
@@ -278,27 +285,37 @@ impl Inbox {
         })
     }
 
-    /// Delivers the merged messages that precede the awaited large values, or are in other lanes.
+    /// Delivers the merged messages that precede the awaited large values, are in other lanes, or
+    /// are new ones of other authors.
     fn overtake(&mut self, now: Mono, out: &mut Vec<Output>) {
         let is_due = self.overtaking_time().is_some_and(|due| due <= now);
         let Some(merge) = self.merge.as_mut().filter(|_| is_due) else {
             return;
         };
         merge.overtaken = now;
+        let mut blocked = Vec::new();
         let is_free = |held: &mut Delivery| {
-            self.awaited.values().all(|awaited| {
-                held.message.clock_ms() <= awaited.clock_ms
-                    || awaited
-                        .bulk
-                        .is_some_and(|(_, lane)| lane != held.message.lane)
-            })
+            let key = (held.message.log, held.message.lane);
+            let is_free = !blocked.contains(&key)
+                && self.awaited.iter().all(|(id, awaited)| {
+                    held.message.clock_ms() <= awaited.clock_ms
+                        || (held.is_new && key.0 != Some(*id))
+                        || awaited.bulk.is_some_and(|(_, lane)| lane != key.1)
+                });
+            blocked.extend(Some(key).filter(|key| !is_free && !blocked.contains(key)));
+            is_free
         };
         let count = merge.held.len();
         for delivery in merge.held.extract_if(.., is_free) {
             self.bytes = self.bytes.saturating_sub(delivery.weight());
             out.push(Output::Deliver(delivery));
         }
-        if merge.held.len() < count && merge.held.iter().all(|held| held.is_fetched) {
+        if merge.held.len() < count
+            && merge
+                .held
+                .iter()
+                .all(|held| held.is_fetched && !held.is_new)
+        {
             merge.limit = (now + MAX_MERGE_TIME).min(merge.began + MAX_SLOW_MERGE_TIME);
         }
     }

@@ -9,6 +9,7 @@ use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::{Chunk, Way};
 
 use super::inbox::Delivery;
+use super::links::RELINK_TIME;
 use super::log::{Entry, weight};
 use super::queues::{MAX_DELAY, is_backlog};
 use super::strangers::Context;
@@ -190,9 +191,10 @@ impl Broadcast {
         let is_catching_up = is_missed || now < self.relinks_until;
         // What was pushed while we were paused has waited on our links.
         let has_waited = is_backlog(clocks, way) && now < self.woke_until;
+        let is_new = self.is_since_return(clocks, way.born_ms);
         if is_wanted && way.is_fetched && !is_catching_up {
             self.expect_losses(now);
-        } else if is_wanted && !id.is_latest() && (way.is_fetched || has_waited) {
+        } else if is_wanted && !id.is_latest() && !is_new && (way.is_fetched || has_waited) {
             self.inbox.merge(now, now, Some(message));
             if self.logs.lacks_author(message) {
                 self.inbox.await_join(true);
@@ -207,7 +209,7 @@ impl Broadcast {
             self.push(now, neighbors, message, way, Some(link), must_flood);
         }
         if is_wanted {
-            self.receive(clocks, neighbors, id, arrival);
+            self.receive(clocks, neighbors, id, arrival, is_new);
         }
         self.count_answer(clocks, id, link, way.is_fetched.into());
         self.on_progress(clocks, id);
@@ -237,12 +239,30 @@ impl Broadcast {
         }
     }
 
+    /// Whether a message was sent after the absence that we are catching up on. It is then new even
+    /// if we have fetched it, and must not wait for the missed ones.
+    fn is_since_return(&self, now: Now, born_ms: u64) -> bool {
+        let began = (self.inbox.merge_began())
+            .or_else(|| self.is_relinking(now.mono).then_some(Mono::ZERO));
+        let age = Duration::from_millis(now.wall_ms.saturating_sub(born_ms));
+        let relinked = self.relinks_until.saturating_sub(RELINK_TIME);
+        began.is_some_and(|began| began.max(relinked) + age <= now.mono)
+    }
+
     /// Starts a message on its way to the application.
-    fn receive(&mut self, clocks: Now, neighbors: &Neighbors, id: LogId, arrival: &Arrival) {
-        let (delivery, is_whole) = (
-            Delivery::new(&arrival.message, arrival.way),
-            !arrival.message.is_manifest(),
-        );
+    fn receive(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        id: LogId,
+        arrival: &Arrival,
+        is_new: bool,
+    ) {
+        let delivery = Delivery {
+            is_new,
+            ..Delivery::new(&arrival.message, arrival.way)
+        };
+        let is_whole = !arrival.message.is_manifest();
         if !is_whole && self.logs.is_wanted(id) {
             self.download(clocks, neighbors, arrival);
         }

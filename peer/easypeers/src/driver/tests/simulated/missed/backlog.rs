@@ -7,7 +7,7 @@ use futures_util::future::join;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::{ms, seconds, until};
-use super::room::{Person, on_both_transports};
+use super::room::{Person, on_both_transports, slowest};
 use super::{LONG_PASSES, RETURN_TIME, bring_back};
 
 /// Says `count` numbered lines of this many bytes, with a pause after each.
@@ -216,4 +216,29 @@ fn on_a_slow_line_the_chat_does_not_wait_for_the_backlog_of_another_channel() {
         assert!(copies < 1.3 && !ben.has_lagged(), "{copies}");
         assert!(ben.read("drawings") == drawings, "the order");
     });
+}
+
+#[test]
+#[ignore = "slow"]
+fn on_a_slow_line_a_new_line_does_not_wait_for_the_backlog_of_another_author() {
+    for delay in (600..3600).step_by(300) {
+        on_both_transports(None, async |room| {
+            let [anna, chloe] = room.fill().await;
+            room.bits_per_second.store(800_000, Relaxed);
+            let ben = room.join(2).await;
+            chloe.say("hello").await;
+            sleep(seconds(5)).await;
+            ben.go_away();
+            sleep(seconds(20)).await;
+            anna.stream("chat", 150, 8000, ms(20)).await;
+            ben.come_back();
+            ben.first_link().await;
+            sleep(ms(delay)).await;
+            let lines = chloe.stream("chat", 2, 20, ms(1500)).await;
+            sleep(seconds(25)).await;
+            let worst = slowest(&ben, &lines);
+            assert!(worst < seconds(2), "{delay} ms after the link: {worst:?}");
+            assert_eq!((ben.read("chat").len(), ben.has_lagged()), (153, false));
+        });
+    }
 }
