@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::crypto::place::LogId;
+use easypeers_proto::crypto::place::{Lane, LogId};
 use easypeers_proto::wire::frame::{Chunk, Way};
 
 use super::inbox::Delivery;
@@ -196,7 +196,9 @@ impl Broadcast {
             self.expect_losses(now);
         } else if is_wanted && !id.is_latest() && !is_new && (way.is_fetched || has_waited) {
             self.inbox.merge(now, now, Some(message));
-            if self.logs.lacks_author(message) {
+            // Without passes, a plain message does not wait for a `join`.
+            let needs_join = message.lane != Lane::PLAIN || message.user.is_some();
+            if needs_join && self.logs.lacks_author(message) {
                 self.inbox.await_join(true);
             }
         }
