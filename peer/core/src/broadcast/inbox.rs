@@ -26,6 +26,9 @@ const MAX_BYTES: usize = 36 << 20;
 /// In the first part of a merge, new messages wait too, because they may answer missed ones.
 const FULL_MERGE_TIME: Duration = Duration::from_millis(500);
 
+/// How long those new messages wait for a backlog of small ones.
+const MAX_NEW_WAIT: Duration = Duration::from_secs(1);
+
 /// The longest merge, and the same while it holds only missed messages and keeps delivering some.
 const MAX_MERGE_TIME: Duration = Duration::from_secs(5);
 const MAX_SLOW_MERGE_TIME: Duration = Duration::from_secs(40);
@@ -102,6 +105,10 @@ struct Merge {
 }
 
 impl Merge {
+    fn holds(&self, id: LogId) -> bool {
+        self.held.iter().any(|held| held.message.log == Some(id))
+    }
+
     fn earliest_end(&self) -> Mono {
         (self.until).max(self.began + MAX_JOIN_TIME * u32::from(self.awaits_join))
     }
@@ -185,11 +192,9 @@ impl Inbox {
             Some(merge)
                 if now < merge.began + FULL_MERGE_TIME
                     || merge.next_portion.is_some()
-                    || merge.logs.contains(&id) =>
+                    || merge.logs.contains(&id)
+                    || merge.holds(id) =>
             {
-                merge
-                    .logs
-                    .extend(Some(id).filter(|id| !merge.logs.contains(id)));
                 self.bytes = self.bytes.saturating_add(new.weight());
                 insert_by_clock(&mut merge.held, new);
             }
@@ -251,8 +256,7 @@ impl Inbox {
 
     /// Whether a message of this log waits for the end of a merge.
     pub(super) fn is_merging(&self, id: LogId) -> bool {
-        let mut merged = self.merge.iter().flat_map(|merge| &merge.held);
-        merged.any(|held| held.message.log == Some(id))
+        self.merge.as_ref().is_some_and(|merge| merge.holds(id))
     }
 
     /// Says that we expect missed messages of this log with logical clocks above `clock_ms`, or
@@ -270,7 +274,8 @@ impl Inbox {
     /// When the messages that are being merged are due.
     pub(super) fn deadline(&self) -> Option<Mono> {
         let merge = self.merge.as_ref().filter(|merge| !merge.held.is_empty())?;
-        let overtaking = self.overtaking_time().filter(|due| merge.overtaken < *due);
+        let overtaking = self.overtaking_time().unwrap_or(merge.began + MAX_NEW_WAIT);
+        let overtaking = Some(overtaking).filter(|due| merge.overtaken < *due);
         self.end().into_iter().chain(overtaking).min()
     }
 
@@ -285,11 +290,15 @@ impl Inbox {
         })
     }
 
-    /// Delivers the merged messages that precede the awaited large values, are in other lanes, or
-    /// are new ones of other authors.
+    /// Delivers the new messages of authors without a backlog. If only large values are awaited, it
+    /// also delivers the messages that precede those, or are in other lanes.
     fn overtake(&mut self, now: Mono, out: &mut Vec<Output>) {
-        let is_due = self.overtaking_time().is_some_and(|due| due <= now);
-        let Some(merge) = self.merge.as_mut().filter(|_| is_due) else {
+        let bulk_time = self.overtaking_time();
+        let is_due = |merge: &&mut Merge| {
+            let once = merge.began + MAX_NEW_WAIT;
+            bulk_time.map_or(merge.overtaken < once && once <= now, |due| due <= now)
+        };
+        let Some(merge) = self.merge.as_mut().filter(is_due) else {
             return;
         };
         merge.overtaken = now;
@@ -297,6 +306,7 @@ impl Inbox {
         let is_free = |held: &mut Delivery| {
             let key = (held.message.log, held.message.lane);
             let is_free = !blocked.contains(&key)
+                && (held.is_new || bulk_time.is_some())
                 && self.awaited.iter().all(|(id, awaited)| {
                     held.message.clock_ms() <= awaited.clock_ms
                         || (held.is_new && key.0 != Some(*id))
@@ -310,12 +320,8 @@ impl Inbox {
             self.bytes = self.bytes.saturating_sub(delivery.weight());
             out.push(Output::Deliver(delivery));
         }
-        if merge.held.len() < count
-            && merge
-                .held
-                .iter()
-                .all(|held| held.is_fetched && !held.is_new)
-        {
+        let is_missed = |held: &Delivery| held.is_fetched && !held.is_new;
+        if bulk_time.is_some() && merge.held.len() < count && merge.held.iter().all(is_missed) {
             merge.limit = (now + MAX_MERGE_TIME).min(merge.began + MAX_SLOW_MERGE_TIME);
         }
     }

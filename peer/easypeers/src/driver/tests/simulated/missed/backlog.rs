@@ -221,7 +221,10 @@ fn on_a_slow_line_the_chat_does_not_wait_for_the_backlog_of_another_channel() {
 #[test]
 #[ignore = "slow"]
 fn on_a_slow_line_a_new_line_does_not_wait_for_the_backlog_of_another_author() {
-    for delay in (600..3600).step_by(300) {
+    let delays = [0, 300, 600, 900, 1500, 2400];
+    let cases = [(150, 8000), (1500, 600)].map(|backlog| delays.map(|delay| (backlog, delay)));
+    for ((count, bytes), delay) in cases.concat() {
+        println!("{count} values of {bytes} bytes, {delay} ms after the link");
         on_both_transports(None, async |room| {
             let [anna, chloe] = room.fill().await;
             room.bits_per_second.store(800_000, Relaxed);
@@ -230,15 +233,18 @@ fn on_a_slow_line_a_new_line_does_not_wait_for_the_backlog_of_another_author() {
             sleep(seconds(5)).await;
             ben.go_away();
             sleep(seconds(20)).await;
-            anna.stream("chat", 150, 8000, ms(20)).await;
+            anna.stream("chat", count, bytes, ms(20)).await;
             ben.come_back();
             ben.first_link().await;
             sleep(ms(delay)).await;
             let lines = chloe.stream("chat", 2, 20, ms(1500)).await;
             sleep(seconds(25)).await;
             let worst = slowest(&ben, &lines);
-            assert!(worst < seconds(2), "{delay} ms after the link: {worst:?}");
-            assert_eq!((ben.read("chat").len(), ben.has_lagged()), (153, false));
+            assert!(worst < seconds(2), "{worst:?}");
+            assert_eq!(
+                (ben.read("chat").len(), ben.has_lagged()),
+                (count as usize + 3, false)
+            );
         });
     }
 }
