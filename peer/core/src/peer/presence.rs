@@ -100,7 +100,8 @@ impl Peer {
     pub(super) fn advance_presence(&mut self) {
         let listed = self.members.digest().count as usize;
         self.mesh.set_list(listed, !self.members.is_partial());
-        if self.mesh.has_all_joins(&|author| self.awaits_join(author)) {
+        let is_expected = |author| self.awaits_join(author) && !self.blocked.contains(&author);
+        if self.mesh.has_all_joins(&is_expected) {
             self.mesh.on_all_joins(self.now);
         }
         // A frozen author keeps its socket, so the tracker would count more members than we list.

@@ -215,3 +215,22 @@ fn a_newcomer_learns_that_a_line_is_a_writers_while_its_author_is_frozen() {
         });
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn missed_lines_do_not_wait_for_the_join_of_a_blocked_author() {
+    on_both_transports(None, async |room| {
+        let [anna, ben, chloe] = room.fill().await;
+        ben.peer.block(anna.peer.address());
+        sleep(seconds(5)).await;
+        ben.go_away();
+        sleep(seconds(20)).await;
+        anna.say("muted").await;
+        chloe.say("heard").await;
+        sleep(seconds(2)).await;
+        ben.come_back();
+        ben.first_link().await;
+        sleep(seconds(1)).await;
+        ben.assert_chat(&["heard"]);
+    });
+}
