@@ -26,6 +26,10 @@ use crate::time::Mono;
 /// forgotten, because the confirmation of a later message implies that they have arrived too.
 const MAX_TRACKED_MESSAGES: usize = 1024;
 
+/// With more unreceived bytes than this, further messages should wait. They would soon push the
+/// first ones out of our log.
+const MAX_BACKLOG_BYTES: usize = super::logs::MAX_BYTES / 2;
+
 /// How long a neighbour must stay in the room after it has vouched for a message. By then it has
 /// forwarded the message.
 const MIN_VOUCHER_STAY: Duration = Duration::from_secs(5);
@@ -49,6 +53,8 @@ pub(super) struct Witness {
 #[derive(Debug)]
 struct Tracked {
     message: Arc<Signed>,
+    /// How many messages were tracked before this one.
+    serial: u64,
     /// The author has left, and we may have the only copy.
     is_orphan: bool,
     /// The message was sent without a link, for members that are away.
@@ -74,6 +80,8 @@ impl Tracked {
 #[derive(Debug, Default)]
 pub(crate) struct Handover {
     tracked: VecDeque<Tracked>,
+    /// How many have ever been tracked.
+    pub(crate) added: u64,
     /// How many of them are not vouched for.
     waiting: usize,
     /// Members that cannot vouch.
@@ -121,13 +129,20 @@ impl Handover {
         })
     }
 
-    /// The messages that nobody vouches for, oldest first, and when each last made progress.
+    /// The messages that nobody vouches for, oldest first: each serial number, id and last
+    /// progress.
     ///
     /// With `only_plain`, the messages of channels are left out.
-    pub(crate) fn waiting(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
+    pub(crate) fn waiting(&self, only_plain: bool) -> impl Iterator<Item = (u64, MessageId, Mono)> {
         let wanted = (self.unvouched())
             .filter(move |tracked| tracked.is_plain() || tracked.is_for_absent || !only_plain);
-        wanted.map(|tracked| (tracked.message.id, self.last_progress(tracked)))
+        wanted.map(|tracked| {
+            (
+                tracked.serial,
+                tracked.message.id,
+                self.last_progress(tracked),
+            )
+        })
     }
 
     /// The waiting messages that some member has received: each id, whether we are the author, and
@@ -141,6 +156,17 @@ impl Handover {
                 self.last_progress(tracked),
             )
         })
+    }
+
+    /// If no member has received our last [`MAX_BACKLOG_BYTES`], when there last was a reason to
+    /// expect that.
+    pub(crate) fn backlog_progress(&self) -> Option<Mono> {
+        let (mut bytes, mut first) = (0usize, Mono::ZERO);
+        for tracked in (self.tracked.iter().rev()).take_while(|tracked| !tracked.is_received) {
+            bytes = bytes.saturating_add(tracked.message.bytes.len());
+            first = tracked.published;
+        }
+        (bytes > MAX_BACKLOG_BYTES).then(|| first.max(self.confirmed).max(self.relinked))
     }
 
     /// The manifests of the large messages that no member has received.
@@ -197,6 +223,7 @@ impl Handover {
         self.waiting = self.waiting.saturating_add(1);
         self.tracked.push_back(Tracked {
             message: Arc::clone(message),
+            serial: self.added,
             is_orphan: false,
             is_for_absent: !has_link && message.lane != Lane::PLAIN,
             published: now,
@@ -206,6 +233,7 @@ impl Handover {
             is_vouched: false,
             is_lost: false,
         });
+        self.added = self.added.saturating_add(1);
     }
 
     /// Starts tracking a message whose author has left, because we are leaving too and may have the

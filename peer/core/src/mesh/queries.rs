@@ -159,13 +159,23 @@ impl Mesh {
     /// Our own broadcasts that no neighbour is known to have yet. Each comes with the time at which
     /// it, or an earlier broadcast that it has to wait for, last made progress.
     pub fn unconfirmed(&self) -> impl Iterator<Item = (MessageId, Mono)> {
-        self.awaited(false)
+        self.awaited(false).map(|(_, id, moved)| (id, moved))
     }
 
     /// The [unconfirmed](Self::unconfirmed) broadcasts, or with `only_plain`, only those that
     /// belong to no channel.
-    pub(crate) fn awaited(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
+    pub(crate) fn awaited(&self, only_plain: bool) -> impl Iterator<Item = (u64, MessageId, Mono)> {
         self.broadcast.handover.waiting(only_plain)
+    }
+
+    /// The serial number that our next awaited broadcast gets.
+    pub(crate) const fn next_serial(&self) -> u64 {
+        self.broadcast.handover.added
+    }
+
+    /// If too many of our broadcasts are unreceived, when they last made progress.
+    pub(crate) fn backlog_progress(&self) -> Option<Mono> {
+        self.broadcast.handover.backlog_progress()
     }
 
     /// Whether we may publish another large broadcast of this size now.

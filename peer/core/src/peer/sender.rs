@@ -17,7 +17,7 @@
 
 mod queue;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -110,13 +110,15 @@ fn answer(out: &mut VecDeque<Event>, calls: Vec<Call>, result: &Result<MessageId
 pub(super) struct Sender {
     queue: Queue,
     current: Option<Current>,
-    /// The pending flushes, each with the messages that no neighbour has confirmed yet.
-    flushes: Vec<(Vec<MessageId>, Call)>,
+    /// The pending flushes, oldest first. Each waits for the broadcasts below its serial number.
+    flushes: Vec<(u64, Call)>,
     /// The last broadcast overtook earlier ones. The next one may not overtake just because the
     /// queue is slow, or the first broadcast in the queue would starve.
     has_overtaken: bool,
     /// When this peer last had a link.
     last_linked: Mono,
+    /// When this peer last had no link, and could not tell that the other members are away.
+    last_cut_off: Mono,
     /// A value whose caller already has its answer has found no link, such as the reliable copy of
     /// a datagram. The next flush reports the failure.
     has_lost_copy: bool,
@@ -203,6 +205,9 @@ impl Sender {
             self.has_lost_copy = false;
             self.last_linked = now;
         }
+        if !is_linked && !is_alone {
+            self.last_cut_off = now;
+        }
         if !self.lacks_channels(mesh) {
             self.queue.unpark();
         }
@@ -264,6 +269,15 @@ impl Sender {
                 self.queue.park();
             }
             if let Some(first) = self.queue.front() {
+                // A link that has failed unnoticed, or none at all, gives no backpressure.
+                if (is_linked || is_alone)
+                    && let Some(moved) = mesh.backlog_progress()
+                    && let end = moved.max(self.last_cut_off) + LINK_WAIT_TIMEOUT
+                    && now < end
+                {
+                    self.due = Some(end);
+                    break;
+                }
                 match has_room(pushed_bytes(first.size())) {
                     Some(true) if lacks_room(first) => {
                         self.due = Some(now + MEMORY_RETRY_INTERVAL);
@@ -290,8 +304,7 @@ impl Sender {
                     answer(&mut self.out, vec![call], &Err(Failure::NoLink));
                 }
                 Some(Waiting::Flush(call)) => {
-                    let ids = mesh.unconfirmed().map(|(id, _)| id);
-                    self.flushes.push((ids.collect(), call));
+                    self.flushes.push((mesh.next_serial(), call));
                     self.out.push_back(Event::RequestConfirmation);
                     return true;
                 }
@@ -384,18 +397,21 @@ impl Sender {
         if self.flushes.is_empty() {
             return;
         }
-        let waiting: HashMap<MessageId, Mono> = mesh.awaited(self.is_deserted).collect();
-        for (mut ids, call) in std::mem::take(&mut self.flushes) {
-            ids.retain(|id| waiting.contains_key(id));
-            let moved = ids.iter().filter_map(|id| waiting.get(id)).max();
-            let result = match moved.map(|moved| *moved + FLUSH_TIMEOUT) {
+        let mut waiting = mesh.awaited(self.is_deserted).peekable();
+        let (mut ids, mut moved) = (Vec::new(), None);
+        for (below, call) in std::mem::take(&mut self.flushes) {
+            while let Some((_, id, at)) = waiting.next_if(|(serial, ..)| *serial < below) {
+                ids.push(id);
+                moved = moved.max(Some(at));
+            }
+            let result = match moved.map(|moved| moved + FLUSH_TIMEOUT) {
                 None => Ok(Answer::Flushed),
                 Some(end) if now < end => {
-                    self.flushes.push((ids, call));
+                    self.flushes.push((below, call));
                     self.due = Some(self.due.map_or(end, |due| due.min(end)));
                     continue;
                 }
-                Some(_) => Err(Failure::NotReceived(ids)),
+                Some(_) => Err(Failure::NotReceived(ids.clone())),
             };
             self.out.push_back(Event::Answer(call, result));
         }

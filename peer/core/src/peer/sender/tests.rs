@@ -1,5 +1,7 @@
 //! Tests of the sender's queueing, ordering and timeouts, without a network.
 
+use std::collections::HashMap;
+
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::wire::frame::Neighbor;
 

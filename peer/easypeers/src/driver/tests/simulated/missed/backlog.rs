@@ -248,3 +248,31 @@ fn on_a_slow_line_a_new_line_does_not_wait_for_the_backlog_of_another_author() {
         });
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn values_that_were_queued_during_a_short_outage_all_arrive_although_they_exceed_what_is_kept() {
+    for (is_authors_outage, outage_s) in [(true, 13), (true, 6), (false, 13), (false, 6)] {
+        on_both_transports(None, async |room| {
+            let [anna, ben] = room.fill().await;
+            let host = if is_authors_outage {
+                &anna.host
+            } else {
+                &ben.host
+            };
+            let outage = async {
+                host.set_down(true);
+                host.cut_websockets();
+                sleep(seconds(outage_s)).await;
+                host.set_down(false);
+            };
+            let burst = async {
+                sleep(seconds(outage_s - 2)).await;
+                anna.stream("chat", 600, 10_000, ms(0)).await
+            };
+            join(outage, burst).await;
+            sleep(seconds(20)).await;
+            assert_eq!((ben.read("chat").len(), ben.has_lagged()), (600, false));
+        });
+    }
+}
