@@ -162,7 +162,10 @@ impl Handover {
     /// expect that.
     pub(crate) fn backlog_progress(&self) -> Option<Mono> {
         let (mut bytes, mut first) = (0usize, Mono::ZERO);
-        for tracked in (self.tracked.iter().rev()).take_while(|tracked| !tracked.is_received) {
+        // Other messages are confirmed out of turn.
+        let in_turn = (self.tracked.iter().rev())
+            .filter(|tracked| tracked.message.is_ordered() && !tracked.message.is_manifest());
+        for tracked in in_turn.take_while(|tracked| !tracked.is_received) {
             bytes = bytes.saturating_add(tracked.message.bytes.len());
             first = tracked.published;
         }

@@ -271,6 +271,7 @@ impl Sender {
             if let Some(first) = self.queue.front() {
                 // A link that has failed unnoticed, or none at all, gives no backpressure.
                 if (is_linked || is_alone)
+                    && first.latest.is_none()
                     && let Some(moved) = mesh.backlog_progress()
                     && let end = moved.max(self.last_cut_off) + LINK_WAIT_TIMEOUT
                     && now < end

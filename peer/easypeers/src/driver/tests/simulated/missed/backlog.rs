@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::super::{ms, seconds, until};
 use super::room::{Person, on_both_transports, slowest};
 use super::{LONG_PASSES, RETURN_TIME, bring_back};
+use crate::ChannelOptions;
 
 /// Says `count` numbered lines of this many bytes, with a pause after each.
 async fn talk(author: &Person, count: usize, bytes: usize, pause: Duration) {
@@ -134,7 +135,7 @@ fn closing_does_not_wait_for_a_newcomer_to_fetch_what_a_former_member_has_sent()
             let [anna, ben] = room.fill().await;
             talk(&anna, lines, bytes, ms(10)).await;
             if has_cursor {
-                let latest = crate::ChannelOptions::latest("cursor");
+                let latest = ChannelOptions::latest("cursor");
                 anna.try_send("cursors", "here", latest).await.unwrap();
             }
             sleep(seconds(2)).await;
@@ -265,6 +266,11 @@ fn values_that_were_queued_during_a_short_outage_all_arrive_although_they_exceed
                 host.cut_websockets();
                 sleep(seconds(outage_s)).await;
                 host.set_down(false);
+                for _ in 0..20 {
+                    sleep(ms(250)).await;
+                    let sent = anna.try_send("pointer", "here", ChannelOptions::latest("anna"));
+                    sent.await.unwrap();
+                }
             };
             let burst = async {
                 sleep(seconds(outage_s - 2)).await;
