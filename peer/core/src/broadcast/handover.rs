@@ -26,10 +26,6 @@ use crate::time::Mono;
 /// forgotten, because the confirmation of a later message implies that they have arrived too.
 const MAX_TRACKED_MESSAGES: usize = 1024;
 
-/// With more unreceived bytes than this, further messages should wait. They would soon push the
-/// first ones out of our log.
-const MAX_BACKLOG_BYTES: usize = super::logs::MAX_BYTES / 2;
-
 /// How long a neighbour must stay in the room after it has vouched for a message. By then it has
 /// forwarded the message.
 const MIN_VOUCHER_STAY: Duration = Duration::from_secs(5);
@@ -158,9 +154,9 @@ impl Handover {
         })
     }
 
-    /// If no member has received our last [`MAX_BACKLOG_BYTES`], when there last was a reason to
-    /// expect that.
-    pub(crate) fn backlog_progress(&self) -> Option<Mono> {
+    /// The bytes of our last messages that no member has received, and when they last made
+    /// progress.
+    pub(crate) fn backlog(&self) -> (usize, Mono) {
         let (mut bytes, mut first) = (0usize, Mono::ZERO);
         // Other messages are confirmed out of turn.
         let in_turn = (self.tracked.iter().rev())
@@ -169,7 +165,7 @@ impl Handover {
             bytes = bytes.saturating_add(tracked.message.bytes.len());
             first = tracked.published;
         }
-        (bytes > MAX_BACKLOG_BYTES).then(|| first.max(self.confirmed).max(self.relinked))
+        (bytes, first.max(self.confirmed).max(self.relinked))
     }
 
     /// The manifests of the large messages that no member has received.

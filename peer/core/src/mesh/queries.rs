@@ -173,9 +173,10 @@ impl Mesh {
         self.broadcast.handover.added
     }
 
-    /// If too many of our broadcasts are unreceived, when they last made progress.
-    pub(crate) fn backlog_progress(&self) -> Option<Mono> {
-        self.broadcast.handover.backlog_progress()
+    /// The bytes of our last broadcasts that no member has received, and when they last made
+    /// progress.
+    pub(crate) fn backlog(&self) -> (usize, Mono) {
+        self.broadcast.handover.backlog()
     }
 
     /// Whether we may publish another large broadcast of this size now.

@@ -45,6 +45,12 @@ pub(super) const LINK_WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// `latest` key may overtake it.
 const OVERTAKE_DELAY: Duration = Duration::from_millis(250);
 
+/// From this many unreceived bytes on, further broadcasts would soon push those out of our log. The
+/// limit is lower just after the last link was lost, because a new link fetches more slowly than
+/// we go on pushing.
+const MAX_BACKLOG_BYTES: usize = 2 << 20;
+const MAX_UNLINKED_BYTES: usize = 256 << 10;
+
 /// A flush fails when none of its messages has made progress for this long.
 pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -223,6 +229,17 @@ impl Sender {
         is_sent
     }
 
+    /// Until when further broadcasts wait for a member to receive the earlier ones. A link that has
+    /// failed unnoticed, or none at all, gives no backpressure.
+    fn backlog_wait_end(&self, mesh: &Mesh, is_linked: bool) -> Mono {
+        let since = match mesh.backlog() {
+            (MAX_BACKLOG_BYTES.., moved) => moved,
+            (MAX_UNLINKED_BYTES.., _) if !is_linked => self.last_linked,
+            _ => return Mono::ZERO,
+        };
+        since.max(self.last_cut_off) + LINK_WAIT_TIMEOUT
+    }
+
     /// Fails the parked items that have waited too long for a neighbour with channels. Returns when
     /// the next one expires.
     fn expire_parked(&mut self, now: Mono) -> Option<Mono> {
@@ -269,11 +286,9 @@ impl Sender {
                 self.queue.park();
             }
             if let Some(first) = self.queue.front() {
-                // A link that has failed unnoticed, or none at all, gives no backpressure.
                 if (is_linked || is_alone)
                     && first.latest.is_none()
-                    && let Some(moved) = mesh.backlog_progress()
-                    && let end = moved.max(self.last_cut_off) + LINK_WAIT_TIMEOUT
+                    && let end = self.backlog_wait_end(mesh, is_linked)
                     && now < end
                 {
                     self.due = Some(end);
