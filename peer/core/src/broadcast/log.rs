@@ -169,6 +169,8 @@ pub(super) struct Log {
     /// Sorted by number.
     pub(super) entries: VecDeque<Entry>,
     pub(super) bytes: usize,
+    /// How many of those bytes do not count against the limit of all logs.
+    pub(super) spared: usize,
     /// Every message up to this number has arrived, or is not awaited any more.
     pub(super) have: u64,
     /// We can pass on the messages after this number, through `have`.

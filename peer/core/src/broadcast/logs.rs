@@ -5,7 +5,7 @@ use std::time::Duration;
 use easypeers_proto::crypto::place::LogId;
 
 use super::authors::AUTHOR_TTL;
-use super::log::{Entry, Log};
+use super::log::{Entry, Log, weight};
 use crate::map::Map;
 use crate::message::Signed;
 use crate::time::{Now, ms};
@@ -15,6 +15,10 @@ pub(crate) const KEPT_FOR: Duration = Duration::from_secs(300);
 
 /// The most bytes of kept messages. When they are reached, an eighth is freed.
 pub(super) const MAX_BYTES: usize = 4 << 20;
+
+/// On top of those, this many bytes are *spared*, because a neighbour has yet to get them. They
+/// are at most this old.
+const MAX_SPARED: (usize, Duration) = (12 << 20, Duration::from_secs(10));
 
 /// A log is not cut below this size while older messages of other logs are kept. Otherwise many
 /// invented authors could push out everybody's newest messages.
@@ -45,7 +49,7 @@ pub(super) struct Logs {
     pub(super) present: Map<LogId, ()>,
     /// That list has room for all members.
     pub(super) lists_everybody: bool,
-    /// An upper bound for the bytes of all logs.
+    /// An upper bound for the bytes of all logs, without the spared ones.
     bytes: usize,
     /// When we started, and how long before that the application has been in the room.
     started_ms: u64,
@@ -130,9 +134,28 @@ impl Logs {
     fn trim(&mut self, most_bytes: usize, oldest_ms: u64) {
         for (id, log) in self.by_id.iter_mut() {
             let is_old = |entry: &Entry| !id.is_latest() && entry.way.born_ms < oldest_ms;
+            let most_bytes = most_bytes.saturating_add(log.spared);
             log.trim(|bytes, oldest| bytes > most_bytes || is_old(oldest));
         }
-        self.bytes = self.by_id.values().map(|log| log.bytes).sum();
+        let counted = self
+            .by_id
+            .values()
+            .map(|log| log.bytes.saturating_sub(log.spared));
+        self.bytes = counted.sum();
+    }
+
+    /// Spares the new messages that a neighbour lacks. When several authors send at their limit,
+    /// those would otherwise be gone before a neighbour could fetch one that it has lost.
+    fn spare(&mut self, now: Now) {
+        let (mut room, oldest_ms) = (MAX_SPARED.0, now.wall_ms.saturating_sub(ms(MAX_SPARED.1)));
+        for log in self.by_id.values_mut() {
+            let slowest = log.remotes.values().map(|remote| remote.have).min();
+            let lacked = log.entries.iter().rev().take_while(|entry| {
+                slowest.is_some_and(|have| have < entry.number()) && entry.way.born_ms >= oldest_ms
+            });
+            log.spared = room.min(lacked.map(|entry| weight(&entry.message)).sum());
+            room = room.saturating_sub(log.spared);
+        }
     }
 
     /// Drops messages if there are too many. The largest logs are cut first, so that a busy author
@@ -143,6 +166,7 @@ impl Logs {
         if self.bytes <= MAX_BYTES {
             return None;
         }
+        self.spare(now);
         let (mut most_bytes, mut age_ms) = (MAX_BYTES, ms(KEPT_FOR));
         while self.bytes > MAX_BYTES / 8 * 7 && age_ms > 0 {
             self.trim(most_bytes, now.wall_ms.saturating_sub(age_ms));
@@ -177,6 +201,7 @@ impl Logs {
             }
             stays
         });
+        self.spare(now);
         self.trim(usize::MAX, now.wall_ms.saturating_sub(ms(KEPT_FOR)));
     }
 

@@ -3,11 +3,11 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::{join, join_all};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::{ms, seconds, until};
-use super::room::{Person, on_both_transports, slowest};
+use super::room::{Person, on_both_transports, over_webrtc, slowest};
 use super::{LONG_PASSES, RETURN_TIME, bring_back};
 use crate::ChannelOptions;
 
@@ -279,6 +279,26 @@ fn values_that_were_queued_during_a_short_outage_all_arrive_although_they_exceed
             join(outage, burst).await;
             sleep(seconds(20)).await;
             assert_eq!((ben.read("chat").len(), ben.has_lagged()), (600, false));
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn bursts_of_several_authors_all_arrive_although_they_exceed_what_is_kept() {
+    for bits_per_second in [100_000_000, 20_000_000] {
+        over_webrtc(async |room| {
+            room.bits_per_second.store(bits_per_second, Relaxed);
+            let people: [Person; 3] = room.fill().await;
+            let bursts = (people.iter()).map(|person| person.stream("chat", 250, 10_000, ms(1)));
+            join_all(bursts).await;
+            sleep(seconds(20)).await;
+            for person in people {
+                assert_eq!(
+                    (person.read("chat").len(), person.has_lagged()),
+                    (500, false)
+                );
+            }
         });
     }
 }
