@@ -149,7 +149,10 @@ impl Logs {
     fn spare(&mut self, now: Now) {
         let (mut room, oldest_ms) = (MAX_SPARED.0, now.wall_ms.saturating_sub(ms(MAX_SPARED.1)));
         for log in self.by_id.values_mut() {
-            let slowest = log.remotes.values().map(|remote| remote.have).min();
+            // A neighbour that brings us the log needs none of it, unless its position says so.
+            let readers =
+                (log.remotes.values()).filter(|remote| remote.have > 0 || remote.pushed == 0);
+            let slowest = readers.map(|remote| remote.have).min();
             let lacked = log.entries.iter().rev().take_while(|entry| {
                 slowest.is_some_and(|have| have < entry.number()) && entry.way.born_ms >= oldest_ms
             });
