@@ -348,7 +348,7 @@ impl Mesh {
     fn is_paid(&mut self, now: Now, link: LinkId, frame: &Frame) -> bool {
         let answer = match frame {
             Frame::Want(want) => self.broadcast.charged_bytes(link, want),
-            Frame::ChunkRequest(request) if self.broadcast.is_free_request(link, request) => {
+            Frame::ChunkRequest(request) if self.broadcast.large.is_free_request(link, request) => {
                 return true;
             }
             _ => 0,
@@ -401,7 +401,7 @@ impl Mesh {
     }
 
     fn topology_input(&mut self, now: Now, input: topology::Input) {
-        let is_busy = self.broadcast.is_busy(now.mono);
+        let is_busy = self.broadcast.traffic.is_busy(now.mono);
         self.topology
             .note_tree(&self.neighbors, &self.broadcast.tree, is_busy);
         let mut cx = topology::Context {

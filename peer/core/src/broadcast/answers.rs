@@ -1,13 +1,11 @@
 //! Answers a neighbour's WANT with the messages that we keep.
 
-use std::sync::Arc;
-
-use easypeers_proto::wire::frame::{Positions, Want, Way};
+use easypeers_proto::wire::frame::{Positions, Want};
 
 use super::fetch::answer_time;
 use super::log::Remote;
 use super::logs::KEPT_FOR;
-use super::{Broadcast, Output, class, send};
+use super::{Broadcast, class, send};
 use crate::count::add;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
@@ -56,19 +54,9 @@ impl Broadcast {
         let last = entries.last().map_or(0, |entry| entry.number());
         for entry in entries {
             add(&mut self.counters.forwarded, u64::from(!log.is_own));
-            self.out.push(Output::SendGossip {
-                links: vec![link],
-                way: Way {
-                    is_fetched: true,
-                    ..entry.way
-                },
-                message: Arc::clone(&entry.message),
-                // A newcomer would skip a message from before its start if a later one overtook it.
-                class: class(
-                    !log.is_own,
-                    entry.message.is_large() && entry.way.born_ms >= want.since_ms,
-                ),
-            });
+            // A newcomer would skip a message from before its start if a later one overtook it.
+            let is_bulk = entry.message.is_large() && entry.way.born_ms >= want.since_ms;
+            (self.out).push(entry.resend(link, class(!log.is_own, is_bulk)));
         }
         if let Some(first) = first
             && let Some(remote) = log.remotes.get_or_insert_with(link, Remote::default)

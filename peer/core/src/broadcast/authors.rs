@@ -12,7 +12,6 @@ use super::KEPT_FOR;
 use super::interface::{Headline, Refusal};
 use super::strangers::{self, Context, Strangers};
 use crate::expiring_map::ExpiringMap;
-use crate::message::LinkId;
 #[cfg(any(test, fuzzing, debug_assertions))]
 use crate::neighbors::Neighbors;
 use crate::rate::Rate;
@@ -56,7 +55,7 @@ struct Author {
 #[derive(Debug)]
 pub(super) struct Authors {
     by_id: ExpiringMap<AuthorId, Author>,
-    strangers: Strangers,
+    pub(super) strangers: Strangers,
     /// Each author's limits for pushed and for fetched messages.
     ///
     /// Fetching is limited so that an author cannot evade its rate by positions. The burst covers
@@ -85,29 +84,6 @@ impl Authors {
         let is_speaking = |author: &Author| now.saturating_sub(author.heard.into()) < AUTHOR_TTL;
         self.by_id.expire_unless(now, is_speaking);
         self.strangers.expire(now);
-    }
-
-    pub(super) fn forget_link(&mut self, link: LinkId) {
-        self.strangers.forget_link(link);
-    }
-
-    /// Whether to flood a new author's first message along all links. Each member then gets it from
-    /// several neighbours, which `strangers` counts as *backing* for the author.
-    ///
-    /// Flooding costs five times the traffic. It is therefore done only when the allowance for
-    /// strangers without backing is about to run out.
-    pub(super) fn needs_backing(&self, now: Mono) -> bool {
-        self.strangers.is_nearly_full(now)
-    }
-
-    /// Whether we would accept a fetched message of a new author.
-    pub(super) fn may_fetch_stranger(&self, now: Mono, doubt: u8) -> bool {
-        self.strangers.may_fetch(now, doubt)
-    }
-
-    /// Whether other members are likely to accept one more stranger's answer to a lookup.
-    pub(super) fn may_answer_lookup(&self, now: Mono) -> bool {
-        self.strangers.may_answer_lookup(now)
     }
 
     /// Returns the reason to refuse this message because of its author, if there is one.
@@ -142,25 +118,6 @@ impl Authors {
         self.by_id.insert(now, id, author);
         self.strangers.accept(now, message, context);
         true
-    }
-
-    /// Remembers a stranger's refused message, so that it counts as backing if another neighbour
-    /// sends it too.
-    pub(super) fn remember_refused(&mut self, message: &Headline, context: Context) {
-        self.strangers.remember_refused(message, context);
-    }
-
-    /// Charges a link for a refused message, and returns whether to penalize it. `neighbors` is our
-    /// number of neighbours.
-    pub(super) fn charge(
-        &mut self,
-        now: Mono,
-        message: &Headline,
-        context: Context,
-        neighbors: usize,
-    ) -> bool {
-        self.strangers
-            .charge(now, message.link, context.up_since, neighbors)
     }
 }
 

@@ -7,15 +7,12 @@
 //! The messages go newest first, so each one extends a log at its old end. The heir never has a gap
 //! to wait for, and its position says how far the backfill has got.
 
-use std::sync::Arc;
-
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::place::LogId;
-use easypeers_proto::wire::frame::Way;
 
 use super::fetch::answer_time;
 use super::log::{Entry, Log, count_within};
-use super::{Arrival, Broadcast, Headline, Output};
+use super::{Arrival, Broadcast, Headline};
 use crate::message::{Class, LinkId};
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now, ms};
@@ -134,15 +131,7 @@ impl Broadcast {
         heir.quick_until = now + answer_time(neighbors, link) / 2;
         for entry in owed {
             heir.sent_bytes = heir.sent_bytes.saturating_add(entry.message.bytes.len());
-            self.out.push(Output::SendGossip {
-                links: vec![link],
-                way: Way {
-                    is_fetched: true,
-                    ..entry.way
-                },
-                message: Arc::clone(&entry.message),
-                class: Class::OwnBulk,
-            });
+            self.out.push(entry.resend(link, Class::OwnBulk));
         }
         if log.is_own {
             self.handover.note_piece(now);

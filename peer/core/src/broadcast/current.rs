@@ -6,12 +6,12 @@
 use std::time::Duration;
 
 use easypeers_proto::crypto::place::LogId;
-use easypeers_proto::wire::frame::ChunkRequest;
 
 use super::inbox::Delivery;
+use super::large::report_done;
 use super::log::Entry;
 use super::{Arrival, Broadcast, Output};
-use crate::message::{Class, LinkId, Signed};
+use crate::message::{LinkId, Signed};
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now, ms};
 
@@ -79,16 +79,9 @@ impl Broadcast {
     /// Stops fetching the large values that this one replaces, and tells the neighbours that they
     /// need not keep those for us. `is_whole` says whether we have all of the new value.
     pub(super) fn skip_replaced(&mut self, now: Mono, newer: &Signed, is_whole: bool) {
-        for message in self
-            .large
-            .skip_replaced(now, newer, is_whole, &mut self.out)
-        {
-            let indices = Vec::new();
-            self.out.push(Output::Send {
-                links: self.outlets.keys().copied().collect(),
-                frame: ChunkRequest { message, indices }.into(),
-                class: Class::Control,
-            });
+        for id in (self.large).skip_replaced(now, newer, is_whole, &mut self.out) {
+            let links = self.outlets.keys().copied().collect();
+            self.out.push(report_done(links, id));
         }
     }
 

@@ -296,7 +296,7 @@ impl Broadcast {
         } else {
             2
         };
-        let is_refused = log.author.is_none() && !self.authors.may_fetch_stranger(now, doubt);
+        let is_refused = log.author.is_none() && !self.authors.strangers.may_fetch(now, doubt);
         // The overload may have been noticed only after a timer was set.
         let calm = (log.stuck_since)
             .filter(|_| self.traffic.is_overloaded(now) && now >= self.relinks_until)

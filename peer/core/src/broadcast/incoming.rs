@@ -11,7 +11,7 @@ use easypeers_proto::wire::frame::{Chunk, Way};
 use super::inbox::Delivery;
 use super::links::RELINK_TIME;
 use super::log::{Entry, weight};
-use super::queues::{MAX_DELAY, is_backlog};
+use super::queues::{is_backlog, is_old};
 use super::strangers::Context;
 use super::{Arrival, Broadcast, Headline, Output, Refusal, our_time};
 use crate::count::add;
@@ -35,13 +35,13 @@ impl Broadcast {
     /// signature, which is by far the most expensive step.
     #[must_use]
     pub fn refusal(&self, now: Now, neighbors: &Neighbors, message: &Headline) -> Option<Refusal> {
+        let log = message.log.and_then(|id| self.logs.get(id));
         let is_known = match message.log {
-            Some(id) => (self.logs.get(id)).is_some_and(|log| log.contains(message.sequence)),
+            Some(_) => log.is_some_and(|log| log.contains(message.sequence)),
             None => self.seen.contains(&message.id),
         };
         // A message that follows one which the application has had cannot be a replay. It may have
         // been kept for minutes, on top of the error of its author's clock.
-        let log = message.log.and_then(|id| self.logs.get(id));
         let is_sequel = (log.and_then(|log| log.wanted_from)).is_some_and(|n| n < message.sequence);
         let kept_ms = match is_sequel && message.way.is_fetched && message.time_ms < now.wall_ms {
             true => ms(super::KEPT_FOR),
@@ -65,9 +65,7 @@ impl Broadcast {
     /// Whether a broadcast from this time was sent after our start, and is too old to have come
     /// straight to us.
     pub(crate) fn was_missed(&self, now: Now, neighbors: &Neighbors, born_ms: u64) -> bool {
-        let max_age = MAX_DELAY + neighbors.median_round_trip() * 4;
-        (self.logs.start(now).promised_ms..now.wall_ms.saturating_sub(ms(max_age)))
-            .contains(&born_ms)
+        born_ms >= self.logs.start(now).promised_ms && is_old(now, neighbors, born_ms)
     }
 
     fn context(&self, now: Mono, neighbors: &Neighbors, message: &Headline) -> Context {
@@ -116,7 +114,7 @@ impl Broadcast {
             self.out.push(Output::AuthorSeen(arrival.clone()));
         }
         if let Some(id) = headline.log {
-            let needs_backing = is_first && self.authors.needs_backing(now);
+            let needs_backing = is_first && self.authors.strangers.is_nearly_full(now);
             self.append(clocks, neighbors, id, &arrival, needs_backing);
             if context.is_from_author {
                 self.confirm_promptly(now, link, arrival.message.is_large());
@@ -127,7 +125,7 @@ impl Broadcast {
         if headline.kind == Kind::Beacon {
             return self.out.push(Output::Beacon(arrival));
         }
-        if !arrival.message.is_question() || self.authors.may_answer_lookup(now) {
+        if !arrival.message.is_question() || self.authors.strangers.may_answer_lookup(now) {
             self.out.push(Output::Lookup(Arc::clone(&arrival.message)));
         }
         self.push(now, neighbors, &arrival.message, way, Some(link), false);
@@ -149,8 +147,7 @@ impl Broadcast {
             way,
             ref message,
         } = arrival;
-        let max_age = MAX_DELAY + neighbors.median_round_trip() * 4;
-        let is_missed = way.is_fetched && way.born_ms.saturating_add(ms(max_age)) < clocks.wall_ms;
+        let is_missed = way.is_fetched && is_old(clocks, neighbors, way.born_ms);
         let pusher = Some(link).filter(|link| !way.is_fetched && !self.is_shunned(now, *link));
         let Some(log) = self.logs.get_or_add(id) else {
             return;
@@ -381,7 +378,7 @@ impl Broadcast {
         }
         add(&mut self.counters.rejected, 1);
         if refusal == Refusal::Stranger {
-            self.authors.remember_refused(message, context);
+            self.authors.strangers.remember_refused(message, context);
         }
         let their_time = neighbors.wall_ms_at(now, link);
         let is_at_fault = match refusal {
@@ -399,7 +396,12 @@ impl Broadcast {
             {
                 false
             }
-            _ => (self.authors).charge(now.mono, message, context, neighbors.up_links().count()),
+            _ => (self.authors.strangers).charge(
+                now.mono,
+                link,
+                context,
+                neighbors.up_links().count(),
+            ),
         };
         self.out
             .extend(is_at_fault.then_some(Output::Penalize(link, Penalty::OverRate)));

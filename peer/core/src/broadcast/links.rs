@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use super::{Broadcast, Output, send};
-use crate::message::{Class, LinkId};
+use super::{Broadcast, send, send_all};
+use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now};
 
@@ -24,11 +24,7 @@ impl Broadcast {
     pub(super) fn advance_tree(&mut self, now: Mono, neighbors: &Neighbors, has_lost: bool) {
         let news = self.tree.advance(now, neighbors);
         let news = news.filter(|(links, _)| !links.is_empty());
-        self.out.extend(news.map(|(links, place)| Output::Send {
-            links,
-            frame: place.into(),
-            class: Class::Control,
-        }));
+        (self.out).extend(news.map(|(links, place)| send_all(links, place)));
         if has_lost || self.tree.is_unsettled(now) {
             self.expect_losses(now);
         }
@@ -55,7 +51,7 @@ impl Broadcast {
 
     pub(super) fn forget_link(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId) {
         let now = clocks.mono;
-        self.authors.forget_link(link);
+        self.authors.strangers.forget_link(link);
         self.large.forget_link(now, link);
         self.unanswered.retain(|other| *other != link);
         if self.outlets.remove(&link).is_none() {

@@ -9,9 +9,10 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::place::Order;
 use easypeers_proto::wire::frame::{Want, Way, Wish};
 
+use super::Output;
 use super::uplink::Uplink;
 use crate::map::Map;
-use crate::message::{LinkId, Signed};
+use crate::message::{Class, LinkId, Signed};
 use crate::time::Mono;
 
 /// The bytes of bookkeeping that are counted for each message.
@@ -55,6 +56,18 @@ pub(super) struct Entry {
 impl Entry {
     pub(super) fn number(&self) -> u64 {
         self.message.sequence
+    }
+
+    /// The output that sends this message to a neighbour that has missed it.
+    pub(super) fn resend(&self, link: LinkId, class: Class) -> Output {
+        let mut way = self.way;
+        way.is_fetched = true;
+        Output::SendGossip {
+            links: vec![link],
+            way,
+            message: Arc::clone(&self.message),
+            class,
+        }
     }
 
     /// When the previous message of the log was sent, by our clock.

@@ -43,12 +43,12 @@ pub(super) struct Start {
 }
 
 #[derive(Debug)]
-pub(super) struct Logs {
+pub(crate) struct Logs {
     pub(super) by_id: Map<LogId, Box<Log>>,
     /// The latest logs of the members on the application's list.
     pub(super) present: Map<LogId, ()>,
     /// That list has room for all members.
-    pub(super) lists_everybody: bool,
+    pub(crate) lists_everybody: bool,
     /// An upper bound for the bytes of all logs, without the spared ones.
     bytes: usize,
     /// When we started, and how long before that the application has been in the room.

@@ -72,7 +72,6 @@ mod uplink;
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::MessageId;
@@ -108,8 +107,12 @@ const MAX_SEEN_IDS: u32 = 65_536;
 
 /// Builds the output that sends a control frame along one link.
 fn send(link: LinkId, frame: impl Into<Frame>) -> Output {
+    send_all(vec![link], frame)
+}
+
+fn send_all(links: Vec<LinkId>, frame: impl Into<Frame>) -> Output {
     Output::Send {
-        links: vec![link],
+        links,
         frame: frame.into(),
         class: Class::Control,
     }
@@ -135,20 +138,20 @@ fn our_time(now: Now, neighbors: &Neighbors, link: LinkId, their_ms: u64) -> u64
 /// One member's state of the broadcast protocol.
 #[derive(Debug)]
 pub struct Broadcast {
-    logs: Logs,
+    pub(crate) logs: Logs,
     /// The timers of the logs. One counts only if its log names the same time.
     timers: BinaryHeap<Reverse<(Mono, LogId)>>,
     outlets: Map<LinkId, Outlet>,
     /// When the last link that waits for our positions gets them.
     last_turn: Mono,
     /// The ids of the beacons, lookups and bridged messages that we have accepted or published.
-    seen: ExpiringMap<MessageId, ()>,
+    pub(crate) seen: ExpiringMap<MessageId, ()>,
     authors: Authors,
     inbox: Inbox,
-    publisher: Publisher,
-    traffic: Traffic,
+    pub(crate) publisher: Publisher,
+    pub(crate) traffic: Traffic,
     pub(crate) tree: Tree,
-    large: LargeMessages,
+    pub(crate) large: LargeMessages,
     pub(crate) handover: Handover,
     heir: Option<Heir>,
     asks: TokenBucket,
@@ -176,7 +179,7 @@ pub struct Broadcast {
     /// We have said goodbye, and these links have not confirmed that yet.
     is_leaving: bool,
     pub(crate) unanswered: Vec<LinkId>,
-    counters: Counters,
+    pub(crate) counters: Counters,
     out: Vec<Output>,
 }
 
@@ -295,7 +298,8 @@ impl Broadcast {
     /// limits. With `is_leaving`, the application gets everything that can still be delivered.
     fn tidy(&mut self, clocks: Now, is_leaving: bool) {
         let now = clocks.mono;
-        for message in self.large.take_lost() {
+        for message in std::mem::take(&mut self.large.lost) {
+            add(&mut self.counters.lost, 1);
             self.skip(now, &message);
         }
         while let Some(id) = self.logs.make_room(clocks)
@@ -414,52 +418,11 @@ impl Broadcast {
         deadlines.into_iter().flatten().min()
     }
 
-    /// Returns the totals since the start.
-    #[must_use]
-    pub const fn counters(&self) -> Counters {
-        Counters {
-            lost: self.large.lost(),
-            ..self.counters
-        }
-    }
-
-    /// Whether we have already had this bridged message, from any bridge.
-    #[must_use]
-    pub fn knows(&self, id: &MessageId) -> bool {
-        self.seen.contains(id)
-    }
-
     /// Removes a message from its log, so that neighbours can no longer fetch it.
     pub(crate) fn discard(&mut self, message: &Signed) {
         if let Some(log) = message.log.and_then(|id| self.logs.get_mut(id)) {
             log.remove(message.sequence);
         }
-    }
-
-    pub(crate) const fn set_lists_everybody(&mut self, lists_everybody: bool) {
-        self.logs.lists_everybody = lists_everybody;
-    }
-
-    /// Whether we may publish another large broadcast of this size now.
-    pub(crate) fn may_publish_large(&self, now: Mono, size: usize) -> bool {
-        self.large.may_publish(now, size)
-    }
-
-    /// Whether so many of our messages wait for the rate limit that no bridged one should be added.
-    pub(crate) fn is_queue_full(&self) -> bool {
-        self.publisher.is_full()
-    }
-
-    /// The manifest of an incomplete large message, against which its pieces are verified.
-    #[must_use]
-    pub fn manifest(&self, id: &MessageId) -> Option<&Arc<Signed>> {
-        self.large.manifest(id)
-    }
-
-    /// Whether this request is a normal part of fetching a message, and therefore exempt from the
-    /// link's rate limit.
-    pub(crate) fn is_free_request(&self, link: LinkId, request: &ChunkRequest) -> bool {
-        self.large.is_free_request(link, request)
     }
 
     /// Whether we would push this message to any neighbour if we accepted it.
@@ -483,13 +446,9 @@ impl Broadcast {
         message.log.is_some() && (self.traffic.may_flood(now) || self.traffic.is_busy(now))
     }
 
-    pub(crate) fn is_busy(&self, now: Mono) -> bool {
-        self.traffic.is_busy(now)
-    }
-
     pub(crate) fn overload(&self, now: Mono) -> Option<u32> {
         // While messages pile up, more are sent than arrive, and we cannot tell how many.
-        let piles_up = self.is_busy(now)
+        let piles_up = self.traffic.is_busy(now)
             && self
                 .outlets
                 .values()
@@ -500,13 +459,5 @@ impl Broadcast {
             self.traffic.rate as u32
         };
         self.traffic.is_overloaded(now).then_some(rate)
-    }
-
-    pub(crate) fn note_crash(&mut self, now: Mono) {
-        self.traffic.note_crash(now);
-    }
-
-    pub(crate) const fn set_room_size(&mut self, size: u32) {
-        self.traffic.room_size = size;
     }
 }

@@ -27,7 +27,7 @@ pub(super) struct Pending {
 
 /// The queue of our unsent broadcasts, oldest first.
 #[derive(Debug)]
-pub(super) struct Publisher {
+pub(crate) struct Publisher {
     pending: VecDeque<Pending>,
     rate: Rate,
     bucket: TokenBucket,
@@ -50,7 +50,7 @@ impl Publisher {
         (!self.pending.is_empty()).then(|| self.bucket.next(self.rate).max(self.retry_at))
     }
 
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.pending.len() >= MAX_PENDING
     }
 

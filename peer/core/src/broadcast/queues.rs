@@ -17,9 +17,8 @@ use crate::message::{BULK_THRESHOLD_BYTES, Signed};
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now, ms};
 
-/// A message that is older than this has waited in a queue. If it was fetched, and is four round
-/// trips older still, it was *missed*.
-pub(super) const MAX_DELAY: Duration = Duration::from_secs(1);
+/// A message that is older than this has waited in a queue.
+const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// The slow line may be a forwarder's. Up to this many bytes that it owes us are therefore fetched
 /// from another neighbour, which then replaces it.
@@ -34,6 +33,12 @@ const SLOW_LINK_TIME: Duration = Duration::from_secs(30);
 /// Whether a message was pushed, and has waited in a queue.
 pub(super) const fn is_backlog(now: Now, way: Way) -> bool {
     !way.is_fetched && way.born_ms.saturating_add(ms(MAX_DELAY)) < now.wall_ms
+}
+
+/// Whether a message is too old to have come straight to us. If we have fetched it, it was
+/// *missed*.
+pub(super) fn is_old(now: Now, neighbors: &Neighbors, born_ms: u64) -> bool {
+    born_ms.saturating_add(ms(MAX_DELAY + neighbors.median_round_trip() * 4)) < now.wall_ms
 }
 
 /// How long the slowest line that we allow for, of 48 kbit/s, takes for this many bytes.

@@ -167,8 +167,9 @@ impl Strangers {
         self.links.remove(&link);
     }
 
-    /// Whether the allowance for strangers without backing is about to run out. If so, it is
-    /// probably running out at every member.
+    /// Whether the allowance for strangers without backing is about to run out, probably at every
+    /// member. Only then is a stranger's first message flooded to get it backed, because that costs
+    /// five times the traffic.
     pub(super) fn is_nearly_full(&self, now: Mono) -> bool {
         self.unbacked.level(now, UNBACKED_STRANGER_RATE) < UNBACKED_STRANGER_RATE.burst / 4.0
     }
@@ -291,10 +292,10 @@ impl Strangers {
         &mut self,
         now: Mono,
         link: LinkId,
-        up_since: Mono,
+        context: Context,
         neighbors: usize,
     ) -> bool {
-        let record = self.record(link, up_since);
+        let record = self.record(link, context.up_since);
         let paid = record.is_none_or(|record| record.refused.take(now, REFUSAL_RATE));
         // If most neighbours send many refused messages, the cause is a busy room and not an
         // attacker.

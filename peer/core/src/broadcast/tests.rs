@@ -619,7 +619,7 @@ fn a_message_is_delivered_once_and_passed_on_to_the_others() {
     }
     assert_eq!(delivered, 1);
     assert_eq!(to, member.links[1..]);
-    assert_eq!(member.broadcast.counters().duplicates, 2);
+    assert_eq!(member.broadcast.counters.duplicates, 2);
 }
 
 #[test]
@@ -629,7 +629,7 @@ fn an_author_that_says_too_much_is_not_passed_on() {
         let message = member.message(1, 1, number);
         member.handle(arrival(member.links[0], &message));
     }
-    let counters = member.broadcast.counters();
+    let counters = member.broadcast.counters;
     assert_eq!(counters.delivered, 2 * AUTHOR_RATE.burst as u64);
     assert_eq!(counters.rejected, 500 - counters.delivered);
 }

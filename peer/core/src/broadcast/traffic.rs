@@ -54,9 +54,9 @@ const DELAY_UNDER_OVERLOAD: (Duration, Duration) =
     (Duration::from_secs(2), Duration::from_secs(15));
 
 #[derive(Debug, Default)]
-pub(super) struct Traffic {
+pub(crate) struct Traffic {
     /// The number of members in the room.
-    pub(super) room_size: u32,
+    pub(crate) room_size: u32,
     /// Broadcasts per second, as of `last_broadcast`.
     pub(super) rate: f32,
     last_broadcast: Mono,
@@ -93,7 +93,7 @@ impl Traffic {
 
     /// Counts a sign of a crash: a tracker's hint, a neighbour's report, or the removal that
     /// follows.
-    pub(super) fn note_crash(&mut self, now: Mono) {
+    pub(crate) fn note_crash(&mut self, now: Mono) {
         self.crashes = self.crashes * decay(now.saturating_sub(self.last_crash)) + 1.0;
         self.last_crash = now;
         if self.crashes * MEMBERS_PER_CRASH >= self.room_size as f32 {
@@ -116,7 +116,7 @@ impl Traffic {
             .note(now, now.saturating_sub(due).mul_f32(load));
     }
 
-    pub(super) fn is_busy(&self, now: Mono) -> bool {
+    pub(crate) fn is_busy(&self, now: Mono) -> bool {
         now < self.busy_until
     }
 

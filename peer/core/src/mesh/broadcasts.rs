@@ -23,7 +23,7 @@ impl Mesh {
 
     /// Whether so many of our messages wait for the rate limit that no bridged one should be added.
     pub(crate) fn is_queue_full(&self) -> bool {
-        self.broadcast.is_queue_full()
+        self.broadcast.publisher.is_full()
     }
 
     /// Prepares to leave: delivers the broadcasts that wait for earlier ones, and confirms those
@@ -178,7 +178,7 @@ impl Mesh {
 
     /// Notes a sign that some member has crashed, which may have broken the paths of broadcasts.
     pub(crate) fn note_crash(&mut self, now: Mono) {
-        self.broadcast.note_crash(now);
+        self.broadcast.traffic.note_crash(now);
     }
 
     /// Notes that a member has left the room, so that it will send no more pieces.
@@ -208,7 +208,7 @@ impl Mesh {
     /// application also gets the values of authors that it does not list.
     pub(crate) const fn set_list(&mut self, listed: usize, lists_everybody: bool) {
         self.broadcast.listed = listed;
-        self.broadcast.set_lists_everybody(lists_everybody);
+        self.broadcast.logs.lists_everybody = lists_everybody;
     }
 
     /// Whether missed broadcasts wait for the `join` of an author, although none `awaits_join` any
@@ -263,6 +263,6 @@ impl Mesh {
     }
 
     pub(crate) const fn set_room_size(&mut self, size: u32) {
-        self.broadcast.set_room_size(size);
+        self.broadcast.traffic.room_size = size;
     }
 }

@@ -19,7 +19,7 @@ impl Mesh {
     /// Totals since the start.
     #[must_use]
     pub fn counters(&self) -> Counters {
-        let broadcast = self.broadcast.counters();
+        let broadcast = self.broadcast.counters;
         Counters {
             links_opened: self.neighbors.opened(),
             delivered: broadcast.delivered,
@@ -153,7 +153,7 @@ impl Mesh {
     /// Whether we have already had this bridged message, from any bridge.
     #[must_use]
     pub fn knows(&self, id: &MessageId) -> bool {
-        self.broadcast.knows(id)
+        self.broadcast.seen.contains(id)
     }
 
     /// Our own broadcasts that no neighbour is known to have yet. Each comes with the time at which
@@ -185,7 +185,7 @@ impl Mesh {
     /// members when it reaches them.
     #[must_use]
     pub fn has_room(&self, now: Mono, size: usize) -> bool {
-        self.broadcast.may_publish_large(now, size)
+        self.broadcast.large.may_publish(now, size)
     }
 
     /// The reason to refuse a broadcast, if there is one. Call
@@ -199,6 +199,6 @@ impl Mesh {
     /// pieces are verified.
     #[must_use]
     pub fn manifest(&self, id: &MessageId) -> Option<&Arc<Signed>> {
-        self.broadcast.manifest(id)
+        self.broadcast.large.manifest(id)
     }
 }

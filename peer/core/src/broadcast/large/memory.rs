@@ -135,7 +135,7 @@ impl LargeMessages {
     fn enqueue_again(&mut self, at: usize, held: LargeMessage) {
         match self.queue.has_room(None) {
             true => self.queue.waiting.insert(at, held),
-            false => self.give_up(&held.message),
+            false => self.lost.push(held.message),
         }
     }
 

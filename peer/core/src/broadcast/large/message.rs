@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::manifest::CHUNK;
-use easypeers_proto::wire::frame::{ChunkRequest, Way};
+use easypeers_proto::wire::frame::Way;
 
 use super::path::Path;
 use super::reader::Reader;
-use crate::broadcast::{Delivery, KEPT_FOR, Output};
+use crate::broadcast::{Delivery, KEPT_FOR};
 use crate::map::Map;
-use crate::message::{Class, LinkId, Signed};
+use crate::message::{LinkId, Signed};
 use crate::neighbors::Neighbors;
 use crate::time::Mono;
 
@@ -305,20 +305,6 @@ impl LargeMessage {
             data: Some(data),
             ..Delivery::new(&self.message, self.way)
         }
-    }
-
-    /// Reports completion to all neighbours, and returns the message for the application.
-    pub(super) fn finish(&self, neighbors: &Neighbors, out: &mut Vec<Output>) -> Delivery {
-        let complete = ChunkRequest {
-            message: self.message.id,
-            indices: Vec::new(),
-        };
-        out.push(Output::Send {
-            links: neighbors.others(None),
-            frame: complete.into(),
-            class: Class::Control,
-        });
-        self.assemble()
     }
 
     /// Whether this message's pieces are requested before those of another message by the same

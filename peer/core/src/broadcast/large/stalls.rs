@@ -13,11 +13,11 @@ use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::wire::frame::ChunkRequest;
 use easypeers_proto::{MessageId, PeerId};
 
-use super::LargeMessages;
 use super::message::{LargeMessage, PIECE_TIMEOUT, Piece};
 use super::reader::Reader;
-use crate::broadcast::{Fate, Output, send};
-use crate::message::{Class, LinkId, Signed};
+use super::{LargeMessages, report_done};
+use crate::broadcast::{Fate, Output, send_all};
+use crate::message::{LinkId, Signed};
 use crate::neighbors::{Link, Neighbors};
 use crate::time::Mono;
 
@@ -90,11 +90,7 @@ impl LargeMessage {
         };
         let links = neighbors.others(self.sources.front().copied().filter(|_| self.in_flight > 0));
         if !links.is_empty() {
-            out.push(Output::Send {
-                links,
-                frame: request.into(),
-                class: Class::Control,
-            });
+            out.push(send_all(links, request));
         }
     }
 }
@@ -202,8 +198,7 @@ impl LargeMessages {
         self.request_pieces(now, link, author, out);
         for (&message, held) in self.held.complete.iter() {
             if held.message.origin == author && !held.is_replaced {
-                let indices = Vec::new();
-                out.push(send(link, ChunkRequest { message, indices }));
+                out.push(report_done(vec![link], message));
             }
         }
     }
@@ -303,9 +298,8 @@ impl LargeMessages {
             idle.extend(held.sources.front().map(|link| (*link, author)));
         }
         for id in old {
-            if let Some(message) = self.abandon(&id, out) {
-                self.give_up(&message);
-            }
+            let manifest = self.abandon(&id, out);
+            self.lost.extend(manifest);
         }
         self.queue.last_check = now;
         self.start_queued(now, neighbors, out);

@@ -1,10 +1,12 @@
 use std::time::Duration;
 
 use easypeers_proto::crypto::manifest::MAX_SIZE;
-use easypeers_proto::wire::frame::Frame;
+use easypeers_proto::wire::frame::{Chunk, Frame};
 use rand::SeedableRng;
 
 use super::memory::MEMORY_BUDGET;
+use super::message::PIECE_TIMEOUT;
+use super::transfer::RequestOutcome;
 use super::*;
 use crate::random::Random;
 use crate::testing::{link_up, neighbors, signed};
@@ -560,7 +562,7 @@ fn what_neighbours_fetch_is_not_dropped_for_another_message() {
     assert!(!all.make_space(now, MEMORY_BUDGET));
     all.on_request(now, FIRST, &request(&ours[0], vec![]), &mut out);
     assert!(all.make_space(now, MEMORY_BUDGET), "it has the message");
-    assert_eq!(all.lost(), 0);
+    assert!(all.lost.is_empty());
 }
 
 #[test]
@@ -589,8 +591,8 @@ fn a_message_without_progress_is_given_up() {
         last = wait(&mut all, &neighbors).0;
     }
     assert!(last >= Duration::from_secs(60));
-    let lost: Vec<_> = all.take_lost().iter().map(|lost| lost.id).collect();
-    assert_eq!((lost, all.lost()), (vec![message.id], 1));
+    let lost: Vec<_> = all.lost.iter().map(|lost| lost.id).collect();
+    assert_eq!(lost, [message.id]);
 }
 
 #[test]
