@@ -16,9 +16,9 @@ pub(crate) const KEPT_FOR: Duration = Duration::from_secs(300);
 /// The most bytes of kept messages. When they are reached, an eighth is freed.
 pub(super) const MAX_BYTES: usize = 4 << 20;
 
-/// On top of those, this many bytes are *spared*, because a neighbour has yet to get them. They
-/// are at most this old.
-const MAX_SPARED: (usize, Duration) = (12 << 20, Duration::from_secs(10));
+/// On top of those, this many bytes are *spared*, because a neighbour has yet to get them or they
+/// wait behind a gap. They are at most this old.
+const MAX_SPARED: (usize, Duration) = (12 << 20, Duration::from_secs(60));
 
 /// A log is not cut below this size while older messages of other logs are kept. Otherwise many
 /// invented authors could push out everybody's newest messages.
@@ -144,20 +144,25 @@ impl Logs {
         self.bytes = counted.sum();
     }
 
-    /// Spares the new messages that a neighbour lacks. When several authors send at their limit,
+    /// Spares the messages that are still on their way. When several authors send at their limit,
     /// those would otherwise be gone before a neighbour could fetch one that it has lost.
     fn spare(&mut self, now: Now) {
-        let (mut room, oldest_ms) = (MAX_SPARED.0, now.wall_ms.saturating_sub(ms(MAX_SPARED.1)));
+        let oldest_ms = now.wall_ms.saturating_sub(ms(MAX_SPARED.1));
         for log in self.by_id.values_mut() {
             // A neighbour that brings us the log needs none of it, unless its position says so.
             let readers =
                 (log.remotes.values()).filter(|remote| remote.have > 0 || remote.pushed == 0);
-            let slowest = readers.map(|remote| remote.have).min();
-            let lacked = log.entries.iter().rev().take_while(|entry| {
-                slowest.is_some_and(|have| have < entry.number()) && entry.way.born_ms >= oldest_ms
-            });
-            log.spared = room.min(lacked.map(|entry| weight(&entry.message)).sum());
-            room = room.saturating_sub(log.spared);
+            let slowest = readers.map(|remote| remote.have).fold(log.have, u64::min);
+            let lacked = (log.entries.iter().rev())
+                .take_while(|entry| slowest < entry.number() && entry.way.born_ms >= oldest_ms);
+            log.spared = lacked.map(|entry| weight(&entry.message)).sum();
+        }
+        let mut most = MAX_SPARED.0;
+        while self.by_id.values().map(|log| log.spared).sum::<usize>() > MAX_SPARED.0 {
+            for log in self.by_id.values_mut() {
+                log.spared = log.spared.min(most);
+            }
+            most = most / 8 * 7;
         }
     }
 

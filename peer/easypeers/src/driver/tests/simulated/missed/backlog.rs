@@ -286,19 +286,42 @@ fn values_that_were_queued_during_a_short_outage_all_arrive_although_they_exceed
 #[test]
 #[ignore = "slow"]
 fn bursts_of_several_authors_all_arrive_although_they_exceed_what_is_kept() {
-    for bits_per_second in [100_000_000, 20_000_000] {
+    for bits_per_second in [100_000_000, 20_000_000, 4_000_000] {
         over_webrtc(async |room| {
             room.bits_per_second.store(bits_per_second, Relaxed);
-            let people: [Person; 3] = room.fill().await;
-            let bursts = (people.iter()).map(|person| person.stream("chat", 250, 10_000, ms(1)));
+            let [reader, authors @ ..]: [Person; 4] = room.fill().await;
+            let bursts = (authors.iter()).map(|author| author.stream("chat", 400, 10_000, ms(1)));
             join_all(bursts).await;
-            sleep(seconds(20)).await;
-            for person in people {
-                assert_eq!(
-                    (person.read("chat").len(), person.has_lagged()),
-                    (500, false)
-                );
-            }
+            sleep(seconds(60)).await;
+            let result = |person: &Person| (person.read("chat").len(), person.has_lagged());
+            assert_eq!(result(&reader), (1200, false));
+            assert_eq!(authors.each_ref().map(result), [(800, false); 3]);
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_stream_waits_only_once_for_a_reader_that_has_crashed() {
+    for (author, reader) in [(0, 1), (1, 0)] {
+        on_both_transports(None, async |room| {
+            let people: [Person; 2] = room.fill().await;
+            let crash = async {
+                sleep(seconds(1)).await;
+                people[reader].process.kill();
+            };
+            let stream = async {
+                let (end, mut waited) = (Instant::now() + seconds(60), Duration::ZERO);
+                while Instant::now() < end {
+                    let began = Instant::now();
+                    people[author].send("chat", &" ".repeat(10_000)).await;
+                    waited += began.elapsed();
+                    sleep(ms(20)).await;
+                }
+                waited
+            };
+            let ((), waited) = join(crash, stream).await;
+            assert!(waited < seconds(14), "{waited:?}");
         });
     }
 }
