@@ -51,6 +51,9 @@ const OVERTAKE_DELAY: Duration = Duration::from_millis(250);
 const MAX_BACKLOG_BYTES: usize = 2 << 20;
 const MAX_UNLINKED_BYTES: usize = 256 << 10;
 
+/// A peer also seems cut off while it asks a tracker for a new count, but not for this long.
+const MIN_OUTAGE: Duration = Duration::from_secs(1);
+
 /// A flush fails when none of its messages has made progress for this long.
 pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -123,8 +126,10 @@ pub(super) struct Sender {
     has_overtaken: bool,
     /// When this peer last had a link.
     last_linked: Mono,
-    /// When this peer last had no link, and could not tell that the other members are away.
-    last_cut_off: Mono,
+    /// Since when this peer has had no link, and cannot tell that the other members are away.
+    cut_off_since: Option<Mono>,
+    /// When it had last been cut off for [`MIN_OUTAGE`].
+    last_outage: Mono,
     /// A value whose caller already has its answer has found no link, such as the reliable copy of
     /// a datagram. The next flush reports the failure.
     has_lost_copy: bool,
@@ -211,9 +216,13 @@ impl Sender {
             self.has_lost_copy = false;
             self.last_linked = now;
         }
-        if !is_linked && !is_alone {
-            self.last_cut_off = now;
+        if self
+            .cut_off_since
+            .is_some_and(|since| now >= since + MIN_OUTAGE)
+        {
+            self.last_outage = now;
         }
+        self.cut_off_since = (!is_linked && !is_alone).then(|| self.cut_off_since.unwrap_or(now));
         if !self.lacks_channels(mesh) {
             self.queue.unpark();
         }
@@ -237,7 +246,7 @@ impl Sender {
             (MAX_UNLINKED_BYTES.., _) if !is_linked => self.last_linked,
             _ => return Mono::ZERO,
         };
-        since.max(self.last_cut_off) + LINK_WAIT_TIMEOUT
+        since.max(self.last_outage) + LINK_WAIT_TIMEOUT
     }
 
     /// Fails the parked items that have waited too long for a neighbour with channels. Returns when

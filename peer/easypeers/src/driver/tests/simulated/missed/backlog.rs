@@ -305,10 +305,11 @@ fn bursts_of_several_authors_all_arrive_although_they_exceed_what_is_kept() {
 fn a_stream_waits_only_once_for_a_reader_that_has_crashed() {
     for (author, reader) in [(0, 1), (1, 0)] {
         on_both_transports(None, async |room| {
-            let people: [Person; 2] = room.fill().await;
+            // In a room this young, the author asks the tracker for a new count after the crash.
+            let people = [room.join(0).await, room.join(1).await];
             let crash = async {
                 sleep(seconds(1)).await;
-                people[reader].process.kill();
+                people[reader].go_away();
             };
             let stream = async {
                 let (end, mut waited) = (Instant::now() + seconds(60), Duration::ZERO);
