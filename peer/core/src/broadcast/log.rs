@@ -83,6 +83,8 @@ pub(super) struct Remote {
     /// The neighbour can send us the messages after `dropped`, through `have`.
     pub(super) have: u64,
     pub(super) dropped: u64,
+    /// Our own position when the link came up.
+    pub(super) linked_at: u64,
     /// The last message that the neighbour has brought us.
     pub(super) pushed: u64,
     /// The latest run of consecutive messages that the neighbour has fetched from us.

@@ -109,7 +109,7 @@ impl Broadcast {
                 .outlets
                 .get(id)
                 .is_some_and(|outlet| now < outlet.new_until)
-                && remote.is_some_and(|remote| remote.have.saturating_add(1) < message.sequence);
+                && remote.is_some_and(|remote| remote.have < remote.linked_at);
             let floods = floods && !message.is_large();
             let is_wanted = match remote.map_or(Wish::Open, |remote| remote.wish) {
                 Wish::Open if goes_straight => from.is_none() || must_flood,

@@ -124,6 +124,11 @@ impl Broadcast {
         self.outlets.insert(link, outlet);
         for id in told {
             self.mark_stale(now, id, |other| other == link);
+            if let Some(log) = self.logs.get_mut(id)
+                && let Some(remote) = log.remotes.get_mut(&link)
+            {
+                remote.linked_at = log.have;
+            }
         }
         let wants_earlier = self.logs.start(clocks).wanted_ms < self.complete_since_ms(clocks);
         self.tell(clocks, link, wants_earlier);

@@ -326,3 +326,21 @@ fn a_stream_waits_only_once_for_a_reader_that_has_crashed() {
         });
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_burst_is_forwarded_at_once_to_a_member_that_has_just_joined() {
+    for author in 0..3 {
+        on_both_transports(None, async |room| {
+            let people: [Person; 3] = room.fill().await;
+            people[author].say("hello").await;
+            sleep(seconds(1)).await;
+            let newcomer = room.join(3).await;
+            sleep(ms(1200)).await;
+            let sent = people[author].stream("chat", 150, 10_000, ms(1)).await;
+            sleep(seconds(10)).await;
+            let slowest = slowest(&newcomer, &sent);
+            assert!(slowest < ms(900), "{slowest:?}");
+        });
+    }
+}
