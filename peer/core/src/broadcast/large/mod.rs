@@ -56,7 +56,7 @@ use std::sync::Arc;
 
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
 use easypeers_proto::wire::frame::{ChunkRequest, NoChunks, Way};
-use easypeers_proto::{MessageId, PeerId};
+use easypeers_proto::MessageId;
 
 use super::{Arrival, Delivery, Output, send, send_all};
 use crate::map::Map;
@@ -114,7 +114,7 @@ impl LargeMessages {
         );
         self.queue.check();
         let authors = self.held.values().map(|held| held.message.origin);
-        let authors: Vec<PeerId> = authors.collect();
+        let authors: Vec<_> = authors.collect();
         let mut windows = self.paths.values().flat_map(|path| path.windows.keys());
         assert!(windows.all(|author| authors.contains(author)), "windows");
         for held in self.held.values() {

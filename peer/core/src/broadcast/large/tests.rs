@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use easypeers_proto::PeerId;
 use easypeers_proto::crypto::manifest::MAX_SIZE;
 use easypeers_proto::wire::frame::{Chunk, Frame};
 use rand::SeedableRng;
