@@ -54,9 +54,9 @@ mod transfer;
 
 use std::sync::Arc;
 
+use easypeers_proto::MessageId;
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
 use easypeers_proto::wire::frame::{ChunkRequest, NoChunks, Way};
-use easypeers_proto::MessageId;
 
 use super::{Arrival, Delivery, Output, send, send_all};
 use crate::map::Map;
