@@ -21,7 +21,7 @@ pub enum JoinError {
     #[error("max_peers is {0}; it must be from {MIN_MAX_PEERS} to {MAX_MAX_PEERS}")]
     MaxPeers(usize),
     /// A rate in `limits` is not finite, or is so low that nothing would get through.
-    #[error("limits.{name} is {value}; it must be a finite number of at least {least}")]
+    #[error("limits.{name} is {}; it must be a finite number of at least {}", decimal(*.value), decimal(*.least))]
     Limit {
         /// The field of [`Limits`](crate::Limits), such as `author.per_second`.
         name: &'static str,
@@ -83,4 +83,13 @@ pub enum JoinError {
     /// topic is missing would meet in that room.
     #[error("the topic is empty; name the room")]
     EmptyTopic,
+}
+
+/// Writes a number with `serde_json`, because the standard library's code for that would add
+/// kilobytes to the browser package.
+fn decimal(number: f32) -> String {
+    match serde_json::to_string(&number) {
+        Ok(text) if number.is_finite() => text.trim_end_matches(".0").to_owned(),
+        _ => "not finite".to_owned(),
+    }
 }
