@@ -4337,7 +4337,7 @@ function __wbg_get_imports() {
           const a = state0.a;
           state0.a = 0;
           try {
-            return wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___js_sys_bb9aa3f061dad287___Function_fn_wasm_bindgen_d42eae0890dc5174___JsValue_____wasm_bindgen_d42eae0890dc5174___sys__Undefined___js_sys_bb9aa3f061dad287___Function_fn_wasm_bindgen_d42eae0890dc5174___JsValue_____wasm_bindgen_d42eae0890dc5174___sys__Undefined_______true_(a, state0.b, arg02, arg12);
+            return wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___js_sys_ba5c03473cfb26e2___Function_fn_wasm_bindgen_b115dc2884e5c414___JsValue_____wasm_bindgen_b115dc2884e5c414___sys__Undefined___js_sys_ba5c03473cfb26e2___Function_fn_wasm_bindgen_b115dc2884e5c414___JsValue_____wasm_bindgen_b115dc2884e5c414___sys__Undefined_______true_(a, state0.b, arg02, arg12);
           } finally {
             state0.a = a;
           }
@@ -4601,23 +4601,23 @@ function __wbg_get_imports() {
       console.warn(getStringFromWasm0(arg0, arg1));
     },
     __wbindgen_generic_0000000000000001: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue__core_6a51abefd5362b2___result__Result_____wasm_bindgen_d42eae0890dc5174___JsError___true_);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue__core_6a51abefd5362b2___result__Result_____wasm_bindgen_b115dc2884e5c414___JsError___true_);
       return ret;
     },
     __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true_);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true_);
       return ret;
     },
     __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true__8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true__8);
       return ret;
     },
     __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true__9);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true__9);
       return ret;
     },
     __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke_______true_);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke_______true_);
       return ret;
     },
     __wbindgen_generic_0000000000000006: function(arg0) {
@@ -4642,26 +4642,26 @@ function __wbg_get_imports() {
     "./wasm_bg.js": import0
   };
 }
-function wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke_______true_(arg0, arg1) {
-  wasm.wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke_______true_(arg0, arg1);
+function wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke_______true_(arg0, arg1) {
+  wasm.wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke_______true_(arg0, arg1);
 }
-function wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true_(arg0, arg1, arg2) {
-  wasm.wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true_(arg0, arg1, arg2);
+function wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true_(arg0, arg1, arg2) {
+  wasm.wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true_(arg0, arg1, arg2);
 }
-function wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true__8(arg0, arg1, arg2) {
-  wasm.wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true__8(arg0, arg1, arg2);
+function wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true__8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true__8(arg0, arg1, arg2);
 }
-function wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true__9(arg0, arg1, arg2) {
-  wasm.wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue______true__9(arg0, arg1, arg2);
+function wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true__9(arg0, arg1, arg2) {
+  wasm.wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue______true__9(arg0, arg1, arg2);
 }
-function wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue__core_6a51abefd5362b2___result__Result_____wasm_bindgen_d42eae0890dc5174___JsError___true_(arg0, arg1, arg2) {
-  const ret = wasm.wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___wasm_bindgen_d42eae0890dc5174___JsValue__core_6a51abefd5362b2___result__Result_____wasm_bindgen_d42eae0890dc5174___JsError___true_(arg0, arg1, arg2);
+function wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue__core_6a51abefd5362b2___result__Result_____wasm_bindgen_b115dc2884e5c414___JsError___true_(arg0, arg1, arg2) {
+  const ret = wasm.wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___wasm_bindgen_b115dc2884e5c414___JsValue__core_6a51abefd5362b2___result__Result_____wasm_bindgen_b115dc2884e5c414___JsError___true_(arg0, arg1, arg2);
   if (ret[1]) {
     throw takeFromExternrefTable0(ret[0]);
   }
 }
-function wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___js_sys_bb9aa3f061dad287___Function_fn_wasm_bindgen_d42eae0890dc5174___JsValue_____wasm_bindgen_d42eae0890dc5174___sys__Undefined___js_sys_bb9aa3f061dad287___Function_fn_wasm_bindgen_d42eae0890dc5174___JsValue_____wasm_bindgen_d42eae0890dc5174___sys__Undefined_______true_(arg0, arg1, arg2, arg3) {
-  wasm.wasm_bindgen_d42eae0890dc5174___convert__closures_____invoke___js_sys_bb9aa3f061dad287___Function_fn_wasm_bindgen_d42eae0890dc5174___JsValue_____wasm_bindgen_d42eae0890dc5174___sys__Undefined___js_sys_bb9aa3f061dad287___Function_fn_wasm_bindgen_d42eae0890dc5174___JsValue_____wasm_bindgen_d42eae0890dc5174___sys__Undefined_______true_(arg0, arg1, arg2, arg3);
+function wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___js_sys_ba5c03473cfb26e2___Function_fn_wasm_bindgen_b115dc2884e5c414___JsValue_____wasm_bindgen_b115dc2884e5c414___sys__Undefined___js_sys_ba5c03473cfb26e2___Function_fn_wasm_bindgen_b115dc2884e5c414___JsValue_____wasm_bindgen_b115dc2884e5c414___sys__Undefined_______true_(arg0, arg1, arg2, arg3) {
+  wasm.wasm_bindgen_b115dc2884e5c414___convert__closures_____invoke___js_sys_ba5c03473cfb26e2___Function_fn_wasm_bindgen_b115dc2884e5c414___JsValue_____wasm_bindgen_b115dc2884e5c414___sys__Undefined___js_sys_ba5c03473cfb26e2___Function_fn_wasm_bindgen_b115dc2884e5c414___JsValue_____wasm_bindgen_b115dc2884e5c414___sys__Undefined_______true_(arg0, arg1, arg2, arg3);
 }
 var __wbindgen_enum_BinaryType = ["blob", "arraybuffer"];
 var __wbindgen_enum_RtcDataChannelState = ["connecting", "open", "closing", "closed"];
