@@ -366,12 +366,17 @@ impl Inbox {
             .map(|held| &*held.message)
     }
 
-    /// The first message of the lane that holds the most bytes, if too much waits or `is_leaving`.
+    /// The messages that wait for their predecessors or their pieces.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &Signed> {
+        self.lanes.values().flatten().map(|held| &*held.message)
+    }
+
+    /// The first message of the lane that holds the most bytes, if too much waits. If this peer
+    /// `is_leaving`, any lane counts in which a complete message waits.
     pub(super) fn obstacle(&self, is_leaving: bool) -> Option<(LogId, Arc<Signed>)> {
-        let lanes = self
-            .lanes
-            .iter()
-            .take_while(|_| is_leaving || self.bytes > MAX_BYTES);
+        let is_full = self.bytes > MAX_BYTES;
+        let lanes = self.lanes.iter().take_while(|_| is_leaving || is_full);
+        let lanes = lanes.filter(|(_, lane)| is_full || lane.iter().any(Delivery::is_complete));
         let ((id, _), lane) =
             lanes.max_by_key(|(_, lane)| lane.iter().map(Delivery::weight).sum::<usize>())?;
         Some((*id, Arc::clone(&lane.front()?.message)))

@@ -88,6 +88,8 @@ pub enum Refusal {
 pub struct Delivered {
     /// The last number of each log.
     pub logs: Vec<(LogId, u64)>,
+    /// The authors of the large messages among those that were still downloading.
+    pub unfinished: Vec<PeerId>,
     /// Since when the application has had all messages, in milliseconds since 1970.
     pub since_ms: u64,
     /// The application also wants what was sent between the two stays.

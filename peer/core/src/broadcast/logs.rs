@@ -162,7 +162,7 @@ impl Logs {
             for log in self.by_id.values_mut() {
                 log.spared = log.spared.min(most);
             }
-            most = most / 8 * 7;
+            most = (most / 8).saturating_mul(7);
         }
     }
 

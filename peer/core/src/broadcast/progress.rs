@@ -7,7 +7,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::place::LogId;
 
 use super::log::Log;
-use super::{Broadcast, Delivered, Fate};
+use super::{Broadcast, Delivered, Fate, Output};
 use crate::message::Signed;
 use crate::time::Now;
 
@@ -30,8 +30,14 @@ impl Broadcast {
     /// Records how far the application has got in each ordered log.
     pub(crate) fn delivered(&self, now: Now) -> Delivered {
         let known = (self.logs.by_id.iter()).filter(|(id, log)| log.have > 0 && !id.is_latest());
+        let is_passed = |message: &&Signed| {
+            (message.log.and_then(|id| self.logs.get(id)))
+                .is_some_and(|log| message.sequence <= log.have)
+        };
+        let unfinished = self.inbox.waiting().filter(is_passed);
         Delivered {
             logs: known.map(|(id, log)| (*id, log.have)).collect(),
+            unfinished: unfinished.map(|message| message.origin).collect(),
             since_ms: self.logs.start(now).promised_ms,
             continues: false,
         }
@@ -43,6 +49,8 @@ impl Broadcast {
         if delivered.continues {
             self.logs.head_start =
                 Duration::from_millis(now.wall_ms.saturating_sub(delivered.since_ms));
+            let lost = delivered.unfinished.iter();
+            (self.out).extend(lost.map(|author| Output::Missed(Some(*author), 1)));
         }
         for &(id, have) in &delivered.logs {
             if let Some(log) = self.logs.get_or_add(id) {

@@ -1,4 +1,4 @@
-//! An author closes its peer, and what it has sent must stay in the room for the others.
+//! A member closes its peer while messages are under way.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -34,4 +34,23 @@ fn a_closing_author_stays_for_a_reader_if_the_member_that_confirmed_its_photo_ha
             assert_eq!((lengths, ben.has_lagged()), (vec![photo.len(), 3], false));
         });
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_reader_that_closes_during_a_download_gets_lagged_only_if_its_tab_returns() {
+    on_both_transports(None, async |room| {
+        let [anna] = room.fill().await;
+        room.bits_per_second.store(800_000, Relaxed);
+        let ben = room.join(1).await;
+        sleep(seconds(5)).await;
+        anna.say(&"x".repeat(1_000_000)).await;
+        sleep(seconds(2)).await;
+        ben.close().await;
+        sleep(seconds(1)).await;
+        assert_eq!((ben.read("chat").len(), ben.has_lagged()), (0, false));
+        let restored = room.restore(1, &ben).await;
+        sleep(seconds(3)).await;
+        assert!(restored.has_lagged());
+    });
 }
