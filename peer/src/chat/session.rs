@@ -342,6 +342,8 @@ impl Chat {
                     let printed = output.event(&event);
                     result = result.and(printed);
                 }
+                // In a busy room another event is always ready, and `finish` would never run.
+                tokio::task::yield_now().await;
             }
             result
         };
