@@ -2,10 +2,12 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use e2e::{TempDir, TestServer};
 use easypeers::Nickname;
 use serde_json::json;
+use tokio::time::timeout;
 
 use super::process::Process;
 use super::terminal::Terminal;
@@ -99,6 +101,30 @@ async fn input_and_output_may_be_non_blocking() {
     let line = BufReader::new(printed).lines().next().unwrap().unwrap();
     assert!(line.ends_with(&more_than_a_pipe_holds));
     drop(typed);
+    assert!(peer.wait().unwrap().success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_leaves_although_it_always_has_another_line_to_print() {
+    const LINES: usize = 150;
+    let (server, other) = room().await;
+    let mut shell = with_peer(&server, "bash", &["-c", PEER]);
+    shell.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut peer = shell.stderr(Stdio::null()).spawn().unwrap();
+    other.event(json!({"event": "join"})).await;
+    let more_than_a_pipe_holds = "0123456789".repeat(7_000);
+    (0..LINES).for_each(|_| other.say(&more_than_a_pipe_holds));
+    let mut printed = BufReader::new(peer.stdout.take().unwrap()).lines();
+    printed.next().unwrap().unwrap();
+    drop(peer.stdin.take());
+    let mut count = 1;
+    let leave = || other.event(json!({"event": "leave"}));
+    while timeout(Duration::from_millis(100), leave()).await.is_err() {
+        count += 1;
+        assert!(count < LINES, "the peer has not left");
+        printed.next();
+    }
+    printed.for_each(drop);
     assert!(peer.wait().unwrap().success());
 }
 
