@@ -31,8 +31,9 @@ impl Broadcast {
     ) -> Option<Mono> {
         let since = log.stuck_since?;
         // Without a link, we keep waiting until the room is known to be empty. Skipped messages
-        // are never delivered, so a gap also waits for absent members that may still have them.
-        let has_hope = !self.is_alone || (self.expects_return && log.behind_gap().is_some());
+        // are never delivered, so a gap also waits a while for absent members that may have them.
+        let awaits_return = self.expects_return && clocks.mono < since + PATIENCE_IF_OFFERED;
+        let has_hope = !self.is_alone || (awaits_return && log.behind_gap().is_some());
         if self.outlets.is_empty() && has_hope {
             // Nothing notifies us when these flags change, so we check them again later.
             return Some(clocks.mono + PATIENCE_IF_SOUGHT);

@@ -344,3 +344,29 @@ fn a_burst_is_forwarded_at_once_to_a_member_that_has_just_joined() {
         });
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_member_that_is_left_alone_with_a_gap_gets_lagged_and_the_later_line() {
+    on_both_transports(None, async |room| {
+        let [anna, chloe] = room.fill().await;
+        room.bits_per_second.store(1_000_000, Relaxed);
+        let ben = room.join(2).await;
+        sleep(seconds(5)).await;
+        ben.go_away();
+        anna.stream("chat", 300, 10_000, ms(25)).await;
+        sleep(seconds(15)).await;
+        ben.come_back();
+        sleep(seconds(5)).await;
+        anna.say("last words").await;
+        sleep(seconds(2)).await;
+        anna.go_away();
+        chloe.go_away();
+        sleep(seconds(50)).await;
+        let last = ben.read("chat").pop();
+        assert_eq!(
+            (last.as_deref(), ben.has_lagged()),
+            (Some("last words"), true)
+        );
+    });
+}
