@@ -3,7 +3,7 @@
 // document open.
 //
 // Edits are broadcast. A broadcast can be missed, so neighbours also compare hashes of their documents: when they connect, after a gap in
-// the edits, and periodically. A peer whose hash differs fetches what its state vector lacks. It fetches from one neighbour at a time, so a
+// the edits, during a backlog of them, and periodically. A peer whose hash differs fetches what its state vector lacks. It fetches from one neighbour at a time, so a
 // newcomer downloads the document only once. A peer that has gained something compares with its other neighbours, which carries offline
 // edits to everybody. Before a peer leaves, it sends one member the edits which that member may lack.
 //
@@ -54,6 +54,8 @@ const MAX_BROADCAST_BYTES = 2 ** 14
 /** The shortest interval between two comparisons, and the interval of routine comparisons. */
 const MIN_COMPARE_INTERVAL_MS = 500
 const ROUTINE_COMPARE_INTERVAL_MS = 30_000
+/** Any fetch overtakes a few broadcasts. They are a backlog only if they keep coming for this long. */
+const BACKLOG_MS = 1000
 /** This timeout allows for a difference of several megabytes on a slow connection. */
 const FETCH_TIMEOUT_MS = 120_000
 /**
@@ -129,6 +131,10 @@ export class Session {
   #hash = null
   /** Runs while a received edit depends on another that has not arrived. @type {ReturnType<typeof setTimeout> | undefined} */
   #gapTimer
+  /** How often the document has changed. */
+  #changes = 0
+  /** Since when each author's edits have changed nothing. @type {Map<string, number>} */
+  #obsoleteSince = new Map()
   #isOpen = true
   /** Set while this peer is a newcomer. A peer without links remains a newcomer. @type {InitialSync | null} */
   #initialSync = new InitialSync()
@@ -335,6 +341,7 @@ export class Session {
   /** @param {Uint8Array} update @param {unknown} origin */
   #onUpdate (update, origin) {
     this.#hash = null
+    this.#changes++
     if (origin === this.#provider || !this.#roles.canWrite) return
     this.#hasEdits = true
     if (update.length > MAX_BROADCAST_BYTES) return void this.#compare.ask()
@@ -359,7 +366,9 @@ export class Session {
     const { doc } = this.#provider
     const hash = this.#roles.hashIn(context)
     if (hash !== undefined) return this.#roles.canWrite ? undefined : this.#onState({ kind: 'reply', hash }, context)
+    const changes = this.#changes
     this.#apply(update)
+    this.#noteBacklog(context.from, this.#changes === changes)
     if (context.direct) {
       this.#hasEdits = true
       this.#compare.ask()
@@ -370,6 +379,19 @@ export class Session {
       this.#endGap()
       this.#compare.ask()
     }, MIN_COMPARE_INTERVAL_MS)
+  }
+
+  /**
+   * Compares if an author's edits keep bringing nothing new. We have then fetched the document after
+   * an absence, and that author's new edits wait behind the broadcasts that we have missed.
+   * @param {string} author @param {boolean} isObsolete
+   */
+  #noteBacklog (author, isObsolete) {
+    if (!isObsolete) return void this.#obsoleteSince.delete(author)
+    const now = performance.now()
+    const since = this.#obsoleteSince.get(author) ?? now
+    this.#obsoleteSince.set(author, since)
+    if (now - since >= BACKLOG_MS) this.#compare.ask()
   }
 
   #endGap () {
@@ -627,6 +649,7 @@ export class Session {
     this.#editors.delete(address)
     this.#known.delete(address)
     this.#tooLong.delete(address)
+    this.#obsoleteSince.delete(address)
     this.look()
     const { awareness } = this.#provider
     // The same Yjs client may be back already, under another address.

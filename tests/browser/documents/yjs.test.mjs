@@ -338,3 +338,19 @@ test('newcomers that meet each other first are synced only with the document', {
   await until('all are synced', () => found.length === 3, LONG)
   assert.deepEqual(found, Array(3).fill('the minutes'))
 })
+
+test('a member that keeps getting edits which it already has fetches the newer ones', { timeout: 2 * LONG }, async t => {
+  const topic = hex20()
+  const [one, two] = [open(plainPeer(topic), { channel: 'notes' }), open(plainPeer(topic), { channel: 'notes' })]
+  await synced(one, two)
+  text(one).insert(0, 'old')
+  await reads(two, 'old')
+  // The comparisons that follow the first sync have to end first.
+  await delay(1500)
+  const old = Y.encodeStateAsUpdate(one.doc)
+  // The provider does not broadcast its own transactions, so this edit is like one behind a backlog.
+  one.doc.transact(() => text(one).insert(3, ' and new'), one)
+  const backlog = setInterval(() => one.peer.channel('notes edits').send(old), 100)
+  t.after(() => clearInterval(backlog))
+  await until('the new edit', () => read(two) === 'old and new', 15_000)
+})
