@@ -478,6 +478,7 @@ var EDIT_INTERVAL_MS = 25;
 var MAX_BROADCAST_BYTES = 2 ** 14;
 var MIN_COMPARE_INTERVAL_MS = 500;
 var ROUTINE_COMPARE_INTERVAL_MS = 3e4;
+var BACKLOG_MS = 1e3;
 var FETCH_TIMEOUT_MS = 12e4;
 var GREETERS_PER_NEWCOMER = 3;
 var INITIAL_SYNC_POLL_MS = 200;
@@ -530,6 +531,10 @@ var Session = class {
   #hash = null;
   /** Runs while a received edit depends on another that has not arrived. @type {ReturnType<typeof setTimeout> | undefined} */
   #gapTimer;
+  /** How often the document has changed. */
+  #changes = 0;
+  /** Since when each author's edits have changed nothing. @type {Map<string, number>} */
+  #obsoleteSince = /* @__PURE__ */ new Map();
   #isOpen = true;
   /** Set while this peer is a newcomer. A peer without links remains a newcomer. @type {InitialSync | null} */
   #initialSync = new InitialSync();
@@ -722,6 +727,7 @@ var Session = class {
   /** @param {Uint8Array} update @param {unknown} origin */
   #onUpdate(update, origin) {
     this.#hash = null;
+    this.#changes++;
     if (origin === this.#provider || !this.#roles.canWrite) return;
     this.#hasEdits = true;
     if (update.length > MAX_BROADCAST_BYTES) return void this.#compare.ask();
@@ -745,7 +751,9 @@ var Session = class {
     const { doc } = this.#provider;
     const hash = this.#roles.hashIn(context);
     if (hash !== void 0) return this.#roles.canWrite ? void 0 : this.#onState({ kind: "reply", hash }, context);
+    const changes = this.#changes;
     this.#apply(update);
+    this.#noteBacklog(context.from, this.#changes === changes);
     if (context.direct) {
       this.#hasEdits = true;
       this.#compare.ask();
@@ -755,6 +763,18 @@ var Session = class {
       this.#endGap();
       this.#compare.ask();
     }, MIN_COMPARE_INTERVAL_MS);
+  }
+  /**
+   * Compares if an author's edits keep bringing nothing new. We have then fetched the document after
+   * an absence, and that author's new edits wait behind the broadcasts that we have missed.
+   * @param {string} author @param {boolean} isObsolete
+   */
+  #noteBacklog(author, isObsolete) {
+    if (!isObsolete) return void this.#obsoleteSince.delete(author);
+    const now = performance.now();
+    const since = this.#obsoleteSince.get(author) ?? now;
+    this.#obsoleteSince.set(author, since);
+    if (now - since >= BACKLOG_MS) this.#compare.ask();
   }
   #endGap() {
     clearTimeout(this.#gapTimer);
@@ -990,6 +1010,7 @@ var Session = class {
     this.#editors.delete(address);
     this.#known.delete(address);
     this.#tooLong.delete(address);
+    this.#obsoleteSince.delete(address);
     this.look();
     const { awareness } = this.#provider;
     const isHere = id === awareness.clientID || [...this.#editors.values()].includes(id);
