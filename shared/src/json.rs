@@ -81,6 +81,7 @@ pub(crate) fn number(value: &RawValue) -> Option<u32> {
 
 /// Whether arrays and objects are nested at most `most` deep. `serde_json` does not limit the depth
 /// of raw values.
+#[cfg(any(feature = "peer", test))]
 pub(crate) fn is_shallow(json: &str, most: usize) -> bool {
     let (mut depth, mut quoted, mut escaped) = (0usize, false, false);
     for byte in json.bytes() {
