@@ -214,8 +214,11 @@ pub(super) struct Log {
 impl Log {
     /// The index of the first entry after this number.
     pub(super) fn index_after(&self, number: u64) -> usize {
-        self.entries
-            .partition_point(|entry| entry.number() <= number)
+        // Most questions are about the newest message, and a search reads much memory.
+        if (self.entries.back()).is_none_or(|last| last.number() <= number) {
+            return self.entries.len();
+        }
+        (self.entries).partition_point(|entry| entry.number() <= number)
     }
 
     fn index_of(&self, number: u64) -> Option<usize> {
