@@ -446,18 +446,8 @@ impl Broadcast {
         message.log.is_some() && (self.traffic.may_flood(now) || self.traffic.is_busy(now))
     }
 
-    pub(crate) fn overload(&self, now: Mono) -> Option<u32> {
-        // While messages pile up, more are sent than arrive, and we cannot tell how many.
-        let piles_up = self.traffic.is_busy(now)
-            && self
-                .outlets
-                .values()
-                .any(|outlet| now < outlet.backlog_until);
-        let rate = if piles_up {
-            u16::MAX.into()
-        } else {
-            self.traffic.rate as u32
-        };
-        self.traffic.is_overloaded(now).then_some(rate)
+    /// The queueing delay of incoming broadcasts, if they leave this peer short of CPU time.
+    pub(crate) fn overload(&self, now: Mono) -> Option<Duration> {
+        (self.traffic.is_overloaded(now)).then_some(self.traffic.queueing)
     }
 }

@@ -99,6 +99,12 @@ impl Broadcast {
     pub(super) fn note_transfer(&mut self, now: Now, neighbors: &Neighbors, message: &Headline) {
         let mut way = message.way;
         way.born_ms = our_time(now, neighbors, message.link, way.born_ms);
+        // Forwarders collect messages, so only a backlog of theirs is certain to be a queue.
+        let is_direct = neighbors.up_peer(message.link) == Some(message.origin) && !way.is_fetched;
+        if message.log.is_some() && (is_direct || is_backlog(now, way)) {
+            let delay = Duration::from_millis(now.wall_ms.saturating_sub(way.born_ms));
+            self.traffic.note_queueing(delay.min(MAX_DELAY));
+        }
         match self.outlets.get_mut(&message.link) {
             Some(outlet) if way.is_fetched => outlet.served_at = now.mono,
             Some(outlet) if is_backlog(now, way) => outlet.backlog_until = now.mono + MAX_DELAY * 2,

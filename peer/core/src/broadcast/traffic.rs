@@ -46,7 +46,7 @@ const MIN_COUNTED_BYTES: usize = 512;
 /// After a message was lost nearby, positions are sent and followed without delay for this long.
 const REPAIR_TIME: Duration = Duration::from_secs(2);
 
-/// Below this many broadcasts a second, late timers count less as a sign of overload.
+/// Below this many broadcasts a second, late timers and queues count less as signs of overload.
 const FULL_LOAD_RATE: f32 = 50.0;
 
 /// The bounds of the time that overload may delay a broadcast in a busy room.
@@ -64,6 +64,8 @@ pub(crate) struct Traffic {
     busy_until: Mono,
     floods_from: Mono,
     saturation: Saturation,
+    /// How long recent broadcasts have waited in queues on their way to us, on average.
+    pub(super) queueing: Duration,
     /// The signs of crashes within about [`RATE_WINDOW_S`], as of `last_crash`.
     crashes: f32,
     last_crash: Mono,
@@ -109,11 +111,19 @@ impl Traffic {
             && !self.is_swamped(now)
     }
 
+    /// Records how long a broadcast has waited in queues.
+    pub(super) fn note_queueing(&mut self, delay: Duration) {
+        self.queueing = (self.queueing * 31 + delay.mul_f32(self.load())) / 32;
+    }
+
     /// Records how late a frequent timer has fired, which was due at `due`.
     pub(super) fn note_timer(&mut self, now: Mono, due: Mono) {
-        let load = (self.rate / FULL_LOAD_RATE).clamp(0.2, 1.0);
-        self.saturation
-            .note(now, now.saturating_sub(due).mul_f32(load));
+        let late = now.saturating_sub(due).mul_f32(self.load());
+        self.saturation.note(now, late);
+    }
+
+    fn load(&self) -> f32 {
+        (self.rate / FULL_LOAD_RATE).clamp(0.2, 1.0)
     }
 
     pub(crate) fn is_busy(&self, now: Mono) -> bool {

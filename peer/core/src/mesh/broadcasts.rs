@@ -5,6 +5,8 @@
 //! *unconfirmed* until a neighbour that stays in the room has *vouched* for it, by confirming that
 //! it has a copy.
 
+use std::time::Duration;
+
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::place::LogId;
 use easypeers_proto::crypto::record::Run;
@@ -16,8 +18,8 @@ use crate::message::Signed;
 use crate::time::{Mono, Now};
 
 impl Mesh {
-    /// The room's broadcasts per second, if they leave this peer short of CPU time.
-    pub(crate) fn overload(&self, now: Mono) -> Option<u32> {
+    /// The queueing delay of incoming broadcasts, if they leave this peer short of CPU time.
+    pub(crate) fn overload(&self, now: Mono) -> Option<Duration> {
         self.broadcast.overload(now)
     }
 

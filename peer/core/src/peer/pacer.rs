@@ -4,7 +4,7 @@
 //! Two kinds of frame are held: delivery receipts of direct messages, which wait for a reply that
 //! is likely to follow, and small broadcasts that we forward while we send many packets. The frames
 //! stay in the queues of the driver, and this module only decides when they are released. Under
-//! heavy overload, the application's own broadcasts wait too, in the queue of the sender.
+//! heavy overload, the application's own broadcasts may wait too, in the queue of the sender.
 //!
 //! Invariants: a held frame leaves no later than the next urgent frame on its link. A browser tab
 //! with throttled timers holds nothing beyond the current task of its event loop.
@@ -33,11 +33,15 @@ const PACKET_RATE: Rate = Rate::new(200.0, 100.0);
 /// How long broadcasts are collected for each link that we have, and at most.
 const COLLECTING_TIME: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(40));
 
-/// A peer that is short of CPU time collects at least twice as long: this long for each broadcast a
-/// second above [`AFFORDABLE_RATE`], and at most.
-const OVERLOAD_TIME: (Duration, Duration) =
-    (Duration::from_micros(1200), Duration::from_millis(150));
-const AFFORDABLE_RATE: u32 = 70;
+/// A peer that is short of CPU time collects at least twice as long, and at most this long.
+const MAX_COLLECTING_TIME: Duration = Duration::from_millis(250);
+
+/// Jitter and the application's own work delay messages this long, which collecting cannot cure.
+const HARMLESS_DELAY: Duration = Duration::from_millis(20);
+
+/// Under overload, the collecting time is the rest of the queueing delay times the number of links,
+/// up to this many. Fewer packets then drain the queues.
+const MAX_DELAY_FACTOR: usize = 6;
 
 /// The most bytes of the application's values that wait, as the sender's queue counts them.
 pub(super) const MAX_HELD_BYTES: usize = 16 << 10;
@@ -45,17 +49,17 @@ pub(super) const MAX_HELD_BYTES: usize = 16 << 10;
 /// What decides how long broadcasts are collected.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Load {
-    /// The room's broadcasts per second, if they leave this peer short of CPU time.
-    pub(super) overload: Option<u32>,
+    /// The queueing delay of incoming broadcasts, if they leave this peer short of CPU time.
+    pub(super) overload: Option<Duration>,
     pub(super) links: usize,
 }
 
 impl Load {
     fn collecting_time(self) -> Duration {
         let usual = (COLLECTING_TIME.0 * self.links as u32).min(COLLECTING_TIME.1);
-        self.overload.map_or(usual, |rate| {
-            let excess = rate.saturating_sub(AFFORDABLE_RATE);
-            (OVERLOAD_TIME.0 * excess).clamp(usual * 2, OVERLOAD_TIME.1)
+        self.overload.map_or(usual, |delay| {
+            let factor = self.links.min(MAX_DELAY_FACTOR) as u32;
+            (delay.saturating_sub(HARMLESS_DELAY) * factor).clamp(usual * 2, MAX_COLLECTING_TIME)
         })
     }
 }
@@ -88,6 +92,8 @@ pub(super) struct Pacer {
     packets: Option<TokenBucket>,
     /// The application's broadcasts wait for the forwarded ones.
     holds_own: bool,
+    /// One of our own broadcasts has left in this turn, and the next ones wait for this long.
+    own_gap: Option<Duration>,
     /// The held frames wait only until the current task of the browser's event loop has ended.
     awaits_task: bool,
     /// The last receipt left together with a reply, so the next one probably will too.
@@ -141,17 +147,22 @@ impl Pacer {
             .get_or_insert_with(|| TokenBucket::full(now, PACKET_RATE));
         // Held frames count too, so that collecting goes on for as long as the rate stays high.
         let has_room = packets.charge_if_any(now, PACKET_RATE, links.len() as f32);
-        if is_own || (has_room && load.overload.is_none() && self.batches[0].due.is_none()) {
+        if has_room && load.overload.is_none() && self.batches[0].due.is_none() {
             return false;
         }
         let gap = load.collecting_time();
-        self.holds_own |= gap > COLLECTING_TIME.1 * 2 && !links.is_empty();
+        if is_own {
+            // The held frames share its packets, so the next ones are collected from now on.
+            self.batches[0].due = Some(now);
+            self.own_gap = (gap > COLLECTING_TIME.1 * 2 && !around.is_throttled()).then_some(gap);
+            return false;
+        }
         (links.iter()).all(|link| self.hold(now, *link, Hold::Broadcasts(gap), around))
     }
 
-    /// Whether the application's broadcasts should stay in their queue. Under heavy overload they
-    /// leave with the forwarded ones, so that they share a signature and need no packets of their
-    /// own.
+    /// Whether the application's broadcasts should stay in their queue. Under heavy overload, those
+    /// that closely follow another one leave with the next forwarded ones, so that they share a
+    /// signature and need no packets of their own.
     pub(super) const fn holds_own(&self) -> bool {
         self.holds_own
     }
@@ -195,6 +206,9 @@ impl Pacer {
                     self.is_conversation = waited == 0;
                 }
             }
+        }
+        if let Some(gap) = self.own_gap.take() {
+            (self.holds_own, self.batches[0].due) = (true, Some(now + gap));
         }
         self.awaits_task &= self.batches.iter().any(|batch| batch.due.is_some());
     }
@@ -256,5 +270,40 @@ mod tests {
         };
         assert_eq!((held(50, false), held(1000, true)), (0, 0));
         assert!(held(1000, false) > 9000);
+    }
+
+    /// The load of a peer that is short of CPU time.
+    fn overload(links: usize, delay_ms: u64) -> Load {
+        let overload = Some(Duration::from_millis(delay_ms));
+        Load { overload, links }
+    }
+
+    #[test]
+    fn only_long_queues_on_many_links_make_a_peer_collect_for_long() {
+        let time = |links, delay_ms| overload(links, delay_ms).collecting_time().as_millis();
+        assert_eq!([0, 25, 45, 900].map(|ms| time(6, ms)), [60, 60, 150, 250]);
+        // A slow phone in a game of two.
+        assert_eq!([0, 25, 45].map(|ms| time(1, ms)), [10, 10, 25]);
+    }
+
+    #[test]
+    fn under_heavy_overload_our_broadcast_takes_the_held_ones_along_and_delays_only_a_close_one() {
+        let (mut pacer, load) = (Pacer::default(), overload(6, 45));
+        let (gap, links) = (load.collecting_time(), [LinkId(1)]);
+        assert!(pacer.hold_broadcast(NOW, &links, false, load, &Plain));
+        released(&mut pacer, NOW);
+        assert!(pacer.hold_broadcast(NOW, &links, false, load, &Plain));
+        assert!(!pacer.holds_own());
+
+        let now = NOW + gap / 2;
+        assert!(!pacer.hold_broadcast(now, &links, true, load, &Plain));
+        assert_eq!(released(&mut pacer, now), [1]);
+        assert!(pacer.hold_broadcast(now, &links, false, load, &Plain));
+        assert!(pacer.holds_own());
+        assert_eq!(pacer.deadline(), Some(now + gap));
+
+        assert!(pacer.release_own(now + gap));
+        assert_eq!(released(&mut pacer, now + gap), [1]);
+        assert!(!pacer.holds_own());
     }
 }

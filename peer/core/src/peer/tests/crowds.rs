@@ -288,6 +288,24 @@ fn members_that_are_short_of_cpu_time_sign_several_values_at_once_and_leave_none
 
 #[test]
 #[ignore = "slow"]
+fn members_whose_queues_are_long_share_signatures_also_at_a_moderate_rate() {
+    let mut world = room(20, 1);
+    for value in 0..60 {
+        step_with(&mut world, Duration::from_millis(150), 10_000);
+        for at in 0..20 {
+            send_value(&mut world, at, value, None);
+        }
+    }
+    world.run(5 * SECOND);
+    for at in 1..20 {
+        let values = values_from(&world, at, 0);
+        assert!(values.len() < 45, "{}", values.len());
+        assert!(values.concat().into_iter().eq(0..60), "{values:?}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_plain_broadcast_does_not_wait_while_its_author_is_short_of_cpu_time() {
     let mut world = talk(true, None);
     assert!(world.nodes.iter().any(|node| node.peer.pacer.holds_own()));
