@@ -345,12 +345,13 @@ test('a member that keeps getting edits which it already has fetches the newer o
   await synced(one, two)
   text(one).insert(0, 'old')
   await reads(two, 'old')
-  // The comparisons that follow the first sync have to end first.
-  await delay(1500)
   const old = Y.encodeStateAsUpdate(one.doc)
-  // The provider does not broadcast its own transactions, so this edit is like one behind a backlog.
-  one.doc.transact(() => text(one).insert(3, ' and new'), one)
   const backlog = setInterval(() => one.peer.channel('notes edits').send(old), 100)
   t.after(() => clearInterval(backlog))
-  await until('the new edit', () => read(two) === 'old and new', 15_000)
+  // The comparisons that follow the first sync may bring the first edits, but not all of them.
+  for (const edit of 'abcde') {
+    // The provider does not broadcast its own transactions, so this edit is like one behind a backlog.
+    one.doc.transact(() => text(one).insert(0, edit), one)
+    await until('the new edit', () => read(two) === read(one), 15_000)
+  }
 })
