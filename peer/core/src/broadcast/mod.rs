@@ -448,6 +448,6 @@ impl Broadcast {
 
     /// The queueing delay of incoming broadcasts, if they leave this peer short of CPU time.
     pub(crate) fn overload(&self, now: Mono) -> Option<Duration> {
-        (self.traffic.is_overloaded(now)).then_some(self.traffic.queueing)
+        (self.traffic.is_overloaded(now)).then(|| Duration::from_secs_f32(self.traffic.queueing_s))
     }
 }

@@ -49,6 +49,9 @@ const REPAIR_TIME: Duration = Duration::from_secs(2);
 /// Below this many broadcasts a second, late timers and queues count less as signs of overload.
 const FULL_LOAD_RATE: f32 = 50.0;
 
+/// The queueing delay is an average over about this many broadcasts.
+const QUEUEING_SAMPLES: f32 = 32.0;
+
 /// The bounds of the time that overload may delay a broadcast in a busy room.
 const DELAY_UNDER_OVERLOAD: (Duration, Duration) =
     (Duration::from_secs(2), Duration::from_secs(15));
@@ -64,8 +67,8 @@ pub(crate) struct Traffic {
     busy_until: Mono,
     floods_from: Mono,
     saturation: Saturation,
-    /// How long recent broadcasts have waited in queues on their way to us, on average.
-    pub(super) queueing: Duration,
+    /// The seconds that recent broadcasts have waited in queues on their way to us, on average.
+    pub(super) queueing_s: f32,
     /// The signs of crashes within about [`RATE_WINDOW_S`], as of `last_crash`.
     crashes: f32,
     last_crash: Mono,
@@ -113,7 +116,7 @@ impl Traffic {
 
     /// Records how long a broadcast has waited in queues.
     pub(super) fn note_queueing(&mut self, delay: Duration) {
-        self.queueing = (self.queueing * 31 + delay.mul_f32(self.load())) / 32;
+        self.queueing_s += (delay.as_secs_f32() * self.load() - self.queueing_s) / QUEUEING_SAMPLES;
     }
 
     /// Records how late a frequent timer has fired, which was due at `due`.

@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::interface::Surroundings;
 use crate::mesh::LinkId;
 use crate::rate::{Rate, TokenBucket};
-use crate::time::Mono;
+use crate::time::{Mono, Short};
 
 /// How long the delivery receipt of a request or a response is held, so that it can share a packet
 /// with the response or with the next request.
@@ -93,7 +93,7 @@ pub(super) struct Pacer {
     /// The application's broadcasts wait for the forwarded ones.
     holds_own: bool,
     /// One of our own broadcasts has left in this turn, and the next ones wait for this long.
-    own_gap: Option<Duration>,
+    own_gap: Option<Short>,
     /// The held frames wait only until the current task of the browser's event loop has ended.
     awaits_task: bool,
     /// The last receipt left together with a reply, so the next one probably will too.
@@ -152,9 +152,10 @@ impl Pacer {
         }
         let gap = load.collecting_time();
         if is_own {
-            // The held frames share its packets, so the next ones are collected from now on.
-            self.batches[0].due = Some(now);
-            self.own_gap = (gap > COLLECTING_TIME.1 * 2 && !around.is_throttled()).then_some(gap);
+            if gap > COLLECTING_TIME.1 * 2 && !around.is_throttled() {
+                // The held frames share its packets, so the next ones are collected from now on.
+                (self.batches[0].due, self.own_gap) = (Some(now), Some(gap.into()));
+            }
             return false;
         }
         (links.iter()).all(|link| self.hold(now, *link, Hold::Broadcasts(gap), around))
@@ -208,7 +209,7 @@ impl Pacer {
             }
         }
         if let Some(gap) = self.own_gap.take() {
-            (self.holds_own, self.batches[0].due) = (true, Some(now + gap));
+            (self.holds_own, self.batches[0].due) = (true, Some(now + gap.into()));
         }
         self.awaits_task &= self.batches.iter().any(|batch| batch.due.is_some());
     }
