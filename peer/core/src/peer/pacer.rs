@@ -152,7 +152,8 @@ impl Pacer {
         }
         let gap = load.collecting_time();
         if is_own {
-            if gap > COLLECTING_TIME.1 * 2 && !around.is_throttled() {
+            let is_forwarding = !self.batches[0].links.is_empty();
+            if is_forwarding && gap > COLLECTING_TIME.1 * 2 && !around.is_throttled() {
                 // The held frames share its packets, so the next ones are collected from now on.
                 (self.batches[0].due, self.own_gap) = (Some(now), Some(gap.into()));
             }
@@ -306,5 +307,13 @@ mod tests {
         assert!(pacer.release_own(now + gap));
         assert_eq!(released(&mut pacer, now + gap), [1]);
         assert!(!pacer.holds_own());
+    }
+
+    #[test]
+    fn a_member_that_forwards_nothing_never_delays_its_own_broadcasts() {
+        let mut pacer = Pacer::default();
+        assert!(!pacer.hold_broadcast(NOW, &[LinkId(1)], true, overload(7, 900), &Plain));
+        released(&mut pacer, NOW);
+        assert!(!pacer.holds_own() && pacer.deadline().is_none());
     }
 }
