@@ -52,9 +52,15 @@ const FULL_LOAD_RATE: f32 = 50.0;
 /// The queueing delay is an average over about this many broadcasts.
 const QUEUEING_SAMPLES: f32 = 32.0;
 
-/// The bounds of the time that overload may delay a broadcast in a busy room.
+/// The bounds of the time that overload may delay a broadcast in a busy room, and that time in any
+/// other room.
 const DELAY_UNDER_OVERLOAD: (Duration, Duration) =
-    (Duration::from_secs(2), Duration::from_secs(15));
+    (Duration::from_millis(600), Duration::from_secs(15));
+const DELAY_IF_NOT_BUSY: Duration = Duration::from_secs(1);
+
+/// A broadcast is collected and queued at each hop, so it may take this many times the queueing
+/// delay of one link. Queues alone explain at most this long a wait.
+const DELAY_IN_QUEUES: (f32, Duration) = (20.0, Duration::from_secs(2));
 
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
@@ -160,9 +166,11 @@ impl Traffic {
     /// copy. That costs little unless the room is busy.
     pub(super) fn delay_under_overload(&self, now: Mono) -> Duration {
         let (least, most) = DELAY_UNDER_OVERLOAD;
+        let in_queues = Duration::from_secs_f32(self.queueing_s * DELAY_IN_QUEUES.0);
+        let delay = broadcast_delay(self.room_size).max(in_queues.min(DELAY_IN_QUEUES.1));
         match self.is_busy(now) {
-            true => broadcast_delay(self.room_size).clamp(least, most),
-            false => least / 2,
+            true => delay.clamp(least, most),
+            false => DELAY_IF_NOT_BUSY,
         }
     }
 

@@ -78,6 +78,17 @@ fn an_overloaded_member_asks_at_once_only_for_what_its_source_has_skipped() {
 }
 
 #[test]
+fn an_overloaded_member_gets_around_a_silent_source_within_a_second_unless_its_queues_are_long() {
+    for (queueing, asks) in [(SECOND / 100, true), (SECOND / 5, false)] {
+        let (mut member, [_, other], said) = overloaded();
+        (0..100).for_each(|_| member.broadcast.traffic.note_queueing(queueing));
+        let mut outputs = report(&mut member, other, &said[4], 4);
+        outputs.extend(member.run(SECOND));
+        assert_eq!(outputs.iter().find_map(as_want).is_some(), asks);
+    }
+}
+
+#[test]
 fn an_overloaded_member_does_not_wait_for_what_all_neighbours_have_dropped() {
     let (mut member, links, said) = overloaded();
     let mut outputs = push(&mut member, links[0], &said[6..]);
