@@ -214,7 +214,7 @@ pub(super) struct Log {
 impl Log {
     /// The index of the first entry after this number.
     pub(super) fn index_after(&self, number: u64) -> usize {
-        // Most questions are about the newest message, and a search reads much memory.
+        // Most lookups are for the newest message, and a binary search misses the CPU cache.
         if (self.entries.back()).is_none_or(|last| last.number() <= number) {
             return self.entries.len();
         }

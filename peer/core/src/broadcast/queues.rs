@@ -99,7 +99,8 @@ impl Broadcast {
     pub(super) fn note_transfer(&mut self, now: Now, neighbors: &Neighbors, message: &Headline) {
         let mut way = message.way;
         way.born_ms = our_time(now, neighbors, message.link, way.born_ms);
-        // Forwarders collect messages, so only a backlog of theirs is certain to be a queue.
+        // A forwarded message's age includes the time for which forwarders have held it on
+        // purpose. So it counts as a queueing delay only if it is too long to be explained by that.
         let is_direct = neighbors.up_peer(message.link) == Some(message.origin) && !way.is_fetched;
         if message.log.is_some() && (is_direct || is_backlog(now, way)) {
             let delay = Duration::from_millis(now.wall_ms.saturating_sub(way.born_ms));
